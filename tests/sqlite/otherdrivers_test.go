@@ -11,6 +11,10 @@ import (
 	"gorm.io/gorm/logger"
 )
 
+// suiteJournal is one in which no commit is busy. After such a commit, glebarez/go-sqlite returns
+// the connection to the pool with its transaction open, so a correct twin would lose later writes.
+const suiteJournal = "&_pragma=journal_mode(wal)"
+
 func init() {
 	twins = append(twins, twin{"GORM", twoSteps, setFlagByGORM, []string{"races with", "otherdrivers_test.go", "UPDATE `flags`"}})
 }

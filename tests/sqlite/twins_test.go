@@ -238,7 +238,7 @@ func TestTheSuiteOfEveryStore(t *testing.T) {
 	storesuite.Run(t, storesuite.Store{IsLibrary: true, In: func(w *simtest.World) storesuite.Connect {
 		path := w.Disk("api").Path("suite.db")
 		return func(*simtest.Process) (storesuite.Client, error) {
-			db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(5000)")
+			db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(5000)"+suiteJournal)
 			if err == nil {
 				_, err = db.Exec("begin;" + storesuite.Schema() + "commit")
 			}

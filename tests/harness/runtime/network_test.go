@@ -223,3 +223,39 @@ func TestOneReadMayReturnPartOfAWrite(t *testing.T) {
 	}
 	twins.Check(t, "something wrong", framing(io.Reader.Read), framing(io.ReadFull))
 }
+
+// On Linux, the reset that fails a write also ends a read.
+func TestAReadDoesNotOutlastTheResetOfItsConnection(t *testing.T) {
+	blocked := time.Duration(-1)
+	runPlan(t, "fault stall process=server point=net.send.client position=before occurrence=1 span=45s", func(w *simtest.World) {
+		w.Go("server", func(context.Context, *simtest.Process) error {
+			listener, err := net.Listen("tcp", ":7")
+			if err != nil {
+				return err
+			}
+			conn, err := listener.Accept()
+			if err != nil {
+				return err
+			}
+			_, err = conn.Write([]byte("hello"))
+			return errors.Join(err, conn.Close())
+		})
+		w.Go("client", func(context.Context, *simtest.Process) error {
+			time.Sleep(time.Second)
+			conn, err := net.Dial("tcp", "server:7")
+			if err != nil {
+				return err
+			}
+			for ; err == nil; _, err = conn.Write([]byte("ping")) {
+				time.Sleep(time.Second)
+			}
+			failed := time.Now()
+			_, _ = io.Copy(io.Discard, conn) // it may end with the reset
+			blocked = time.Since(failed)
+			return nil
+		})
+	})
+	if blocked < 0 || blocked > time.Second {
+		t.Errorf("after the failed write, the read has blocked for %v", blocked)
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
@@ -398,4 +399,24 @@ func TestOnlyAReplayPrints(t *testing.T) {
 	if text, _ := os.ReadFile(file.Name()); !strings.HasPrefix(string(text), "4 4 cores") || strings.Count(string(text), " cores") != 1 {
 		t.Errorf("printed %q", text)
 	}
+}
+
+func TestSynctestWaitsForTheGoroutinesOfOneProcess(t *testing.T) {
+	twins.Passes(t, func(w *simtest.World) {
+		done := w.AtLeastOnce("each process ends", "a", "b")
+		for _, name := range []string{"a", "b"} {
+			w.Go(name, func(_ context.Context, p *simtest.Process) error {
+				woken := false
+				go func() {
+					time.Sleep(time.Second)
+					woken = true
+				}()
+				if synctest.Sleep(time.Second); !woken {
+					panic("the goroutine has not run")
+				}
+				done.Did(p, name)
+				return nil
+			})
+		}
+	})
 }

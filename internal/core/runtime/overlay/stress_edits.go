@@ -45,7 +45,8 @@ func stressEdits() map[string][]edit {
 		"testing/synctest/synctest.go": {
 			importRuntime,
 			replace("synctest.Run(func() {", "simRun(t, func() {"),
-			prologue("Wait", "if simrt.SimInTest() { simrt.SimSettle(); return }"),
+			// A process waits for its own goroutines. The harness waits for those of the bubble.
+			prologue("Wait", "if simrt.SimCurrent() != nil { simrt.SimSettle(); return }"),
 		},
 	}
 }

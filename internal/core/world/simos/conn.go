@@ -145,6 +145,15 @@ func (c *conn) tellReset() {
 	}
 }
 
+// catchUp ends the delay of what the peer has sent, when a write fails because of its reset. That
+// came later, so a read cannot block now. gRPC relies on it: it retries until its reader fails.
+func (c *conn) catchUp() {
+	for i := range c.inbox {
+		c.inbox[i].arrives = earlier(c.inbox[i].arrives, time.Now())
+	}
+	c.changed.signal()
+}
+
 // bufferSize is how much unread data blocks the next write.
 const bufferSize = 1 << 20
 
@@ -161,9 +170,13 @@ func (c *conn) awaitRoom(first bool) error {
 		case c.isUnix() && c.peer.closed:
 			return syscall.EPIPE
 		case c.wasReset:
+			c.catchUp()
 			c.tellReset()
 			return syscall.ECONNRESET
 		case c.broken:
+			if c.peer.closed {
+				c.catchUp()
+			}
 			return syscall.EPIPE
 		case passed(c.timesOut):
 			return syscall.ETIMEDOUT
