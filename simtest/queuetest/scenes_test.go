@@ -52,7 +52,7 @@ func TestCorrectPoolKeepsAndExercisesEveryClaim(t *testing.T) {
 	long.Only(t)
 	report := explore(t, tableOnly, poolClaims, openPool(none))
 	mustPass(t, report)
-	if notes := report.CrashTable.Notes(); report.Status != simtest.Passed || len(notes) > 0 || len(report.CrashTable.Claims) != 11 {
+	if notes := report.CrashTable.Notes(); report.Status != simtest.Passed || len(notes) > 0 || len(report.CrashTable.Claims) != 13 {
 		t.Errorf("%s %q, with the claims %v and the notes %q", report.Status, report.Reasons, report.CrashTable.Claims, notes)
 	}
 }
