@@ -28,11 +28,17 @@ const (
 	LabelRetryableWrite        = "RetryableWriteError"
 	LabelResumableChangeStream = "ResumableChangeStreamError"
 	LabelTransientTransaction  = "TransientTransactionError"
+	// LabelOverloaded marks a command that the server has refused in order to shed load.
+	LabelOverloaded = "SystemOverloadedError"
 )
 
 // ErrUnknownOutcome is wrapped by errors after which the command may or may not have been applied:
 // a lost connection, a timeout or a lost reply.
 var ErrUnknownOutcome = errors.New("outcome unknown")
+
+// ErrTooManyStreams is returned by Store.Watch if another change stream would leave the
+// application too few connections. Nothing was sent.
+var ErrTooManyStreams = errors.New("the client's connection pool has no room for another change stream")
 
 // ErrStreamClosed is returned by Stream.Next after Close.
 var ErrStreamClosed = errors.New("change stream closed")

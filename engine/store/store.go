@@ -70,7 +70,7 @@ type Command struct {
 	Sort       bson.D
 	Limit      int64 // documents; zero means no limit
 	Projection bson.D
-	Hint       string // index for Find, Update and FindAndModify; empty leaves it to the server
+	Hint       string // the index that serves Filter, or a pipeline's first stage; empty for any
 	// After makes Find and Aggregate see every write up to that time. It is a Reply.Time, or zero.
 	After bson.Timestamp
 
