@@ -47,7 +47,7 @@ type report struct {
 // reportOf leaves the results as they are.
 func reportOf(results []Result) report {
 	var r report
-	for _, result := range deepCopy(results, inert.Text) {
+	for _, result := range deepCopy(results, func(text string) string { return inert.Text(redact.Known(text)) }) {
 		if result.OnlyNote {
 			r.Notes = append(r.Notes, result)
 		} else {

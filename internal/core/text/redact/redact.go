@@ -1,5 +1,6 @@
-// Package redact removes the secrets of connection strings from output. It does not use a URL
-// parser, because the strings that end up in error messages are those that do not parse.
+// Package redact removes secrets from output: those of connection strings, those that a name or a
+// prefix gives away, and those that a program was given. [Text] masks all three. It does not use a
+// URL parser, because the strings that end up in error messages are those that do not parse.
 package redact
 
 import (
@@ -47,12 +48,13 @@ func password(uri string) (from, to int) {
 	return from, at[5]
 }
 
-// Text masks the secrets of every connection string in a text. Those listed in known are masked
-// even if they are too malformed to be detected.
-func Text(text string, known ...string) string {
-	for _, uri := range known {
+// Text masks the secrets in a text. The connection strings in uris are masked even if they are too
+// malformed to be detected.
+func Text(text string, uris ...string) string {
+	for _, uri := range uris {
 		text = strings.ReplaceAll(text, uri, URI(uri))
 	}
+	text = replaceNamed(Known(text), func(string) string { return Mask })
 	fields := strings.Split(text, betweenFields)
 	for i, field := range fields {
 		field = embedded.ReplaceAllStringFunc(field, URI)

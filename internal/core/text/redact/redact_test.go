@@ -59,3 +59,38 @@ func TestAURLEndsWithItsFieldOfJSON(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestASecretIsMaskedBesideItsName(t *testing.T) {
+	for _, form := range []string{
+		"STRIPE_SECRET_KEY=% PORT=80 ./worker", "PGPASSWORD='%' psql", `--worker "API_KEY=% ./worker"`, "--worker=DB_PASS=%",
+		"worker --api-key % --fast", "worker -v --token=%", `{"user":"ada","password":"%"}`, "Authorization: Bearer %",
+		"curl -H 'X-Api-Key: %'",
+	} {
+		if got, want := Text(strings.ReplaceAll(form, "%", "abc")), strings.ReplaceAll(form, "%", Mask); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	if got := Text("charged with sk_test_" + "madeUpForThisTest."); got != "charged with xxxxx." {
+		t.Error(got)
+	}
+}
+
+func TestCommandsAndPlansWithoutSecretsStayUsable(t *testing.T) {
+	for _, text := range []string{
+		"PWD=/src TOKEN_FILE=/run/token API_KEY=$KEY ./worker --uri-env MONGO --token --fast",
+		"fault crash process=a point=redis.set.token key=lock", `{"idempotency_key":"order-1","key":"a"}`,
+	} {
+		if got := Text(text); got != text {
+			t.Errorf("got %q, want %q", got, text)
+		}
+	}
+}
+
+func TestARememberedSecretIsMaskedWithoutItsName(t *testing.T) {
+	RememberCommand(`API_KEY='first one' ./worker --password second-one --db postgres://me:third%2Fone@db --name plain-one`)
+	RememberEnvironment([]string{"SIGNING_KEY=fourth-one\nfifth-one", "CACHE=redis://:sixth-one@cache", "HOME=/home/plain", "PIN_TOKEN=1"})
+	got := Known("first one, second-one, third/one, fifth-one, sixth-one; plain-one /home/plain 1")
+	if want := "xxxxx, xxxxx, xxxxx, xxxxx, xxxxx; plain-one /home/plain 1"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
