@@ -39,7 +39,7 @@ type (
 )
 
 // writeJUnit writes JUnit's XML: a suite for each result, and a test case for each of its checks.
-// An invariant that judged no case is skipped.
+// An invariant that judged no case is skipped. The row of a table is one case.
 func writeJUnit(out io.Writer, of report) error {
 	results := of.Results
 	if len(results) == 0 { // CI servers reject a file without a test case
@@ -81,6 +81,22 @@ func junitSuiteOf(r *Result) junitSuite {
 		alone.Time = suite.Time
 		if status == Skipped {
 			suite.Skipped, alone.Skipped = 1, &junitMessage{Message: r.Skipped}
+		}
+		return suite
+	}
+	if r.IsRow {
+		row := add(r.Name)
+		row.Time = suite.Time
+		var violations []Violation
+		for _, check := range r.Checks {
+			for _, v := range check.Violations {
+				v.What = check.Title() + ": " + v.What
+				violations = append(violations, v)
+			}
+		}
+		if len(violations) > 0 {
+			suite.Failures = 1
+			row.Failure = []junitMessage{failureOf(r.Name, violations)}
 		}
 		return suite
 	}

@@ -26,6 +26,8 @@ type overview struct {
 
 	// Table is the engine's crash table, if each row has a page that is named after its scenario.
 	Table *CrashTable
+	// RealTables has the crash tables of real processes.
+	RealTables []TestTable
 
 	Rows        []matrixRow
 	Recovery    []bucket
@@ -82,6 +84,9 @@ func overviewOf(all report) *overview {
 	for i := range results {
 		counts[results[i].Status()]++
 		o.count(&results[i])
+		if results[i].IsRow {
+			o.RealTables = append(o.RealTables, results[i].CrashTables...)
+		}
 		o.Runs, failed = o.Runs+results[i].Runs, failed+results[i].Failed
 		for _, check := range results[i].Checks {
 			unlisted := check.Unlisted

@@ -36,6 +36,11 @@ type Result struct {
 	Skipped string `json:"skipped,omitempty"`
 	// Inconclusive says that a skipped result fails its command, which had to check it.
 	Inconclusive bool `json:"inconclusive,omitempty"`
+	// IsExcused says that a skipped result leaves nothing to check: its failure is known, or its
+	// window does not exist. A strict gate lets it pass.
+	IsExcused bool `json:"-"`
+	// IsRow says that the result is a row of a crash table, which JUnit shows as one test case.
+	IsRow bool `json:"-"`
 	// Checks lists what was checked. A result without any holds, unless it was skipped.
 	Checks []Check `json:"checks"`
 	// Reproduce is the command line that repeats it.

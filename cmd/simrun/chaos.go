@@ -52,6 +52,7 @@ func (s *chaosOptions) define(f *flagSet) {
 	f.number(&s.Plan.Workers, "workers", 1, 100, "number of worker processes")
 	f.seed(&s.Plan.Seed, "random seed of the fault sequence")
 	f.text(&s.MongoDB, "mongodb", "WHICH", "the server; see above")
+	f.toggle(&s.StepDown, "step-down", "let the primary step down although your server has other data")
 	defineService(f, &s.Config)
 	f.toggle(&s.Service.Replace, "replace", "rolling upgrade from the first --worker to the second")
 	f.text(&s.Service.Load, "load", "COMMAND", "program that publishes the load")
@@ -59,6 +60,9 @@ func (s *chaosOptions) define(f *flagSet) {
 	f.defineMutant()
 	f.report(&s.report)
 }
+
+// serviceFlags are those of defineService that need --worker.
+var serviceFlags = []string{"publish", "uri-env", "concurrency", "known", "ignore", "url-env", "mock", "allow", "idempotency-header"}
 
 // defineService defines the flags that describe a user's service.
 func defineService(f *flagSet, s *chaos.Config) {
@@ -77,10 +81,15 @@ func defineService(f *flagSet, s *chaos.Config) {
 	})
 	f.number(&s.Service.Concurrency, "concurrency", 1, 1000, "handlers of a topic that one process may run at once")
 	f.text(&s.Service.URIVariable, "uri-env", "NAME", "variable for your service's URI (default FENCEPOST_MONGODB_URI)")
-	f.text(&s.Database, "database", "NAME", "database to use and keep; it must have no events yet")
+	f.text(&s.Database, "database", "NAME", "database to use and keep; it must have no documents")
+	routes := &s.Service.Routes
+	f.custom("url-env", "NAME", "", "variable that gets the URL of the recording provider; repeatable", routes.AddVariable)
+	f.custom("mock", "HOST=URL", "", "your server, which answers a host or a --url-env; repeatable", routes.AddMock)
+	f.custom("allow", "HOST[:PORT]", "", "let your service connect there, unrecorded; repeatable", routes.Allow)
+	f.custom("idempotency-header", "NAME", "", "header with an idempotency key, beside Idempotency-Key; repeatable", routes.AddKeyHeader)
 	f.custom("known", "LINE", "", "a failure that does not fail the run; repeatable", s.Known.Add)
 	var approvals outcome.Approvals
-	f.custom("ignore", "NAME", "", "collection or field that is not compared; repeatable", func(name string) error {
+	f.custom("ignore", "NAME", "", "collection, field or call that is not compared; repeatable", func(name string) error {
 		s.Service.Ignored = &approvals.Ignored
 		return approvals.Add(outcome.Ignore, name)
 	})
@@ -135,7 +144,7 @@ func (s *chaosOptions) check(c *call) (err error) {
 
 // checkService rejects a service without load, and service flags without a service.
 func (s *chaosOptions) checkService(given func(flag string) bool) error {
-	for _, other := range []string{"publish", "load", "uri-env", "replace", "concurrency", "known", "ignore"} {
+	for _, other := range append([]string{"load", "replace"}, serviceFlags...) {
 		if given(other) && !given("worker") {
 			return fmt.Errorf("--%s goes with --worker, which names your service", other)
 		}

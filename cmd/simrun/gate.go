@@ -106,7 +106,7 @@ var gateCommands = gate.Commands{
 		return &o.real, err
 	},
 	Chaos: func(line []string) (*chaos.Config, error) {
-		o, err := parse[*chaosOptions](chaosCommand, line)
+		o, err := parse[*chaosOptions](chaosCommand, joinPairs(line))
 		return &o.Config, err
 	},
 }

@@ -1,10 +1,12 @@
 package main
 
 // A queue that does not follow the protocol, for the test service: a job is one document, which a
-// worker leases. The flag -flaw plants a bug that only one of the hazards shows.
+// worker leases. The flag -flaw plants a bug that only one hazard or one guarantee shows.
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -27,9 +29,9 @@ func (s testService) publishJobs(ctx context.Context, db *mongo.Database) error 
 		return err
 	}
 	var jobs []bson.M
-	for range count {
+	for number := range count {
 		for topic := range strings.SplitSeq(s.topics, ",") {
-			jobs = append(jobs, bson.M{"topic": topic, "status": "open", "due": time.Now(), "createdAt": time.Now()})
+			jobs = append(jobs, bson.M{"_id": fmt.Sprint(topic, "-", number), "paidCents": 0, "topic": topic, "status": "open", "due": time.Now(), "createdAt": time.Now()})
 		}
 	}
 	_, err = db.Collection("jobs").InsertMany(ctx, jobs)
@@ -39,46 +41,92 @@ func (s testService) publishJobs(ctx context.Context, db *mongo.Database) error 
 // workOnJobs returns at SIGTERM, once its jobs have ended.
 func (s testService) workOnJobs(ctx context.Context, db *mongo.Database) error {
 	var workers sync.WaitGroup
+	polling, stop := context.WithCancel(ctx)
+	defer stop()
 	for range 4 {
 		workers.Go(func() {
-			for ctx.Err() == nil {
-				if s.runJob(db) != nil { // there is none, or a fault has hit it
+			for polling.Err() == nil {
+				err := s.runJob(db)
+				if _, ok := errors.AsType[mongo.CommandError](err); ok && s.flaw == "stops-polling" {
+					stop()
+				}
+				if err != nil { // there is none, or a fault has hit it
 					time.Sleep(200 * time.Millisecond)
 				}
 			}
 		})
 	}
-	workers.Wait()
+	<-ctx.Done()
+	if !s.abrupt {
+		workers.Wait()
+	}
 	return nil
 }
 
-func (s testService) runJob(db *mongo.Database) error {
-	ctx, jobs := context.Background(), db.Collection("jobs")
+type testJob struct {
+	ID      string `bson:"_id"`
+	Topic   string
+	Attempt int
+}
+
+// maxJobAttempts is the limit of the flaws "limited" and "limits-only-errors".
+const maxJobAttempts = 3
+
+func (s testService) claimJob(ctx context.Context, jobs *mongo.Collection) (job testJob, err error) {
 	filter, order := bson.M{"status": "open", "due": bson.M{"$lte": time.Now()}}, "due"
 	switch s.flaw {
 	case "trusts-clocks": // it looks only at recent jobs
 		filter["createdAt"] = bson.M{"$gt": time.Now().Add(-20 * time.Second)}
 	case "unfair":
 		order = "topic"
-	}
-	var job struct {
-		ID      bson.ObjectID `bson:"_id"`
-		Topic   string
-		Attempt int
+	case "limited": // no flaw: the twin of the next
+		filter["attempt"] = bson.M{"$not": bson.M{"$gte": maxJobAttempts}}
+	case "racy-takeover": // it takes a job over without checking that it is still free
+		filter["attempt"] = bson.M{"$exists": true}
+		if jobs.FindOne(ctx, filter).Decode(&job) == nil {
+			job.Attempt++
+			_, err = jobs.UpdateByID(ctx, job.ID, bson.M{"$set": bson.M{"due": time.Now().Add(jobLease), "attempt": job.Attempt}})
+			return job, err
+		}
+		filter["attempt"] = bson.M{"$exists": false}
 	}
 	claim := bson.M{"$set": bson.M{"due": time.Now().Add(jobLease)}, "$inc": bson.M{"attempt": 1}}
 	settings := options.FindOneAndUpdate().SetSort(bson.M{order: 1}).SetReturnDocument(options.After)
-	if err := jobs.FindOneAndUpdate(ctx, filter, claim, settings).Decode(&job); err != nil {
-		return err
-	}
-	err := s.post(ctx, engine.Event[bson.M]{ID: job.ID.Hex(), Topic: job.Topic})
-	if err == nil {
-		err = s.writeLine(ctx, db, job.ID.Hex(), job.Attempt)
-	}
+	err = jobs.FindOneAndUpdate(ctx, filter, claim, settings).Decode(&job)
+	return job, err
+}
+
+func (s testService) runJob(db *mongo.Database) error {
+	ctx, jobs := context.Background(), db.Collection("jobs")
+	job, err := s.claimJob(ctx, jobs)
 	if err != nil {
-		_, err = jobs.UpdateByID(ctx, job.ID, bson.M{"$set": bson.M{"due": time.Now()}})
 		return err
 	}
-	_, err = jobs.UpdateByID(ctx, job.ID, bson.M{"$set": bson.M{"status": "done"}})
+	held := bson.M{"_id": job.ID, "attempt": job.Attempt}
+	if s.flaw == "unfenced" {
+		delete(held, "attempt")
+	}
+	ending := bson.M{"$set": bson.M{"status": "done"}}
+	if err := s.handleJob(ctx, db, job); err != nil {
+		ending = bson.M{"$set": bson.M{"due": time.Now(), "lastError": "failed"}}
+		if s.flaw == "limits-only-errors" && job.Attempt >= maxJobAttempts {
+			ending = bson.M{"$set": bson.M{"status": "failed"}}
+		}
+	}
+	_, err = jobs.UpdateOne(ctx, held, ending)
+	return err
+}
+
+func (s testService) handleJob(ctx context.Context, db *mongo.Database, job testJob) error {
+	err := s.post(ctx, engine.Event[bson.M]{ID: job.ID, Topic: job.Topic})
+	if err == nil {
+		err = s.chargeCard(ctx, job.ID)
+	}
+	if err == nil {
+		err = s.writeLine(ctx, db, job.ID, job.Attempt)
+	}
+	if err == nil && s.pays {
+		_, err = db.Collection("jobs").UpdateByID(ctx, job.ID, bson.M{"$inc": bson.M{"paidCents": 100}})
+	}
 	return err
 }

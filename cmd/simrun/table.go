@@ -24,8 +24,10 @@ for a dropped notification. Each row is one run of a scenario.
 
 The runs are simulated, unless --mongodb or --worker asks for real processes.
 "simrun help chaos" has the values of --mongodb. Your service can be a worker of
-any queue on MongoDB. Each run must leave its own collections as a run without
-faults does. A worker of the protocol is checked for the invariants too.`,
+any queue on MongoDB. Each run must leave the documents, and make the HTTP calls,
+of a run without faults. No call leaves the machine. Further rows stop a handler
+with SIGTERM, and let a job kill its worker each time. The result says whether
+convergence, fencing and one next attempt hold.`,
 	examples: `  simrun table
   simrun table --report out
   simrun table --variant at-most-once,unordered,1
@@ -56,7 +58,7 @@ func (o *tableOptions) define(f *flagSet) {
 		o.real.Service.Publisher = command
 		return notBlank(command, "a shell command that publishes to your queue")
 	})
-	f.custom("queue", "NAME", "", "collection of your queue (default: those that it polls); repeatable", func(pattern string) error {
+	f.custom("queue", "NAME", "", "collection of your queue that it does not poll, such as a log; repeatable", func(pattern string) error {
 		o.real.Service.Queue = append(o.real.Service.Queue, pattern)
 		_, err := path.Match(pattern, "")
 		return cmp.Or(err, notBlank(pattern, "the name of a collection, in which * matches anything"))
@@ -74,9 +76,7 @@ func (o *tableOptions) check(c *call) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, flag := range []string{
-		"publish", "publisher", "queue", "uri-env", "concurrency", "database", "workers", "single-faults", "parallel", "known", "ignore",
-	} {
+	for _, flag := range append([]string{"publisher", "queue", "database", "workers", "single-faults", "parallel"}, serviceFlags...) {
 		if given(flag) && !given("worker") {
 			return fmt.Errorf("--%s goes with --worker, which names your service", flag)
 		}

@@ -59,12 +59,9 @@ func TestTheDataTellsThreeHandlersApartOnAForeignQueue(t *testing.T) {
 	} {
 		t.Run(c.write, func(t *testing.T) {
 			t.Parallel()
-			var only []string
-			if c.write == "first-attempt" { // each loss is waited for
-				only = []string{"--only", "crash before insert"}
-			}
-			out := wantJobsTable(t, c.exit, []string{"-silent", "-write", c.write}, only...)
-			wantParts(t, out, c.want, "Left out as the queue's: jobs.", "Not checked: the invariants I1, I2,")
+			run, _, _ := strings.Cut(c.want, ",")
+			out := wantJobsTable(t, c.exit, []string{"-silent", "-write", c.write}, "--only", run)
+			wantParts(t, out, c.want, "Compared with runs without faults: jobs, ledger.", "record of attempts: jobs.attempt.")
 			wantNone(t, out, c.not)
 		})
 	}

@@ -65,10 +65,11 @@ func TestAWorkerWithoutCommentsGetsTheSimulationsTable(t *testing.T) {
 			t.Parallel()
 			want := tableOf(t, "--variant", c.variant)
 			got := tableOf(t, "--worker", service(t, c.flags...), "--workers", "2", "--publish", "order.created={}")
-			if len(got.Cells) != len(want.Cells) {
+			const furtherRows = 3
+			if len(got.Rows()) != len(want.Rows())+furtherRows {
 				t.Fatalf("want\n%s\ngot\n%s", &want, &got)
 			}
-			for i, cell := range got.Cells {
+			for i, cell := range got.Cells[:len(want.Cells)] {
 				simulated := want.Cells[i]
 				isSame := cell.Text == simulated.Text || (cell.Fault == "recovery" && strings.HasSuffix(cell.Text, "s"))
 				if cell.Window != simulated.Window || cell.Fault != simulated.Fault || !isSame {
@@ -108,7 +109,7 @@ func TestSingleFaultsAccuseNoCorrectWorker(t *testing.T) {
 	t.Parallel()
 	out := wantTable(t, exitHolds, service(t), "--single-faults", "--concurrency", "4")
 	wantParts(t, out, "refuse-commands before attempt.succeed, with a backlog: ok",
-		"stall-call before attempt.heartbeat, with a slow handler: ok", "restart before handler.start, with a slow handler: ok")
+		"stall before attempt.heartbeat, with a slow handler: ok", "restart before handler.start, with a slow handler: ok")
 }
 
 func TestARowWhoseFaultWasNotInjectedIsNoPass(t *testing.T) {
@@ -186,7 +187,7 @@ func TestTheGateRunsTablesAndCountsUnknownCommands(t *testing.T) {
 	if exit != exitHolds {
 		t.Fatalf("want the gate to pass, got exit %d:\n%s%s", exit, out, stderr)
 	}
-	wantParts(t, out, "2 of 2 passed", "crash table of the service", "not recognized, and got no fault: update shop.queue.history (")
+	wantParts(t, out, "3 of 3 passed", "crash table of the service", "not recognized, and got no fault: update shop.queue.history (")
 	wantParts(t, readFile(t, filepath.Join(folder, "results.json")), "single faults", "update shop.queue.history")
 }
 

@@ -5,10 +5,13 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
 	"net/http"
 	"os"
 	"os/signal"
@@ -51,8 +54,13 @@ type testService struct {
 	write string
 	// jobs makes the service a worker of the queue in jobs_test.go, and publish its publisher.
 	jobs, publish bool
-	retention     time.Duration
-	topics        string
+	// charge is how the handler calls its provider, and provider is that URL. See chargeCard.
+	charge, provider string
+	// ledger names another database for the ledger. pays adds to a field of the job.
+	ledger    string
+	pays      bool
+	retention time.Duration
+	topics    string
 }
 
 func runTestService(args []string) error {
@@ -66,10 +74,14 @@ func runTestService(args []string) error {
 	flags.BoolVar(&s.stubborn, "stubborn", false, "ignore the handler's context")
 	flags.BoolVar(&s.silent, "silent", false, "do not post events")
 	flags.BoolVar(&s.abrupt, "abrupt", false, "exit at SIGTERM, without Close")
-	flags.StringVar(&s.write, "write", "", "insert, upsert, first-attempt or guarded")
+	flags.StringVar(&s.write, "write", "", "insert, upsert, first-attempt, guarded or unsteady")
 	flags.BoolVar(&s.jobs, "jobs", false, "work on a queue that does not follow the protocol")
 	flags.StringVar(&s.flaw, "flaw", "", "a bug of that queue")
 	flags.BoolVar(&s.publish, "publish", false, "publish to that queue")
+	flags.StringVar(&s.charge, "charge", "", "plain or keyed")
+	flags.StringVar(&s.provider, "provider", "https://pay.example", "with $NAME for a variable")
+	flags.StringVar(&s.ledger, "ledger", "", "the database of the ledger")
+	flags.BoolVar(&s.pays, "pays", false, "add to the job's paidCents")
 	flags.DurationVar(&s.retention, "retention", 0, "of the history")
 	flags.StringVar(&s.topics, "topics", "order.created", "separated by commas")
 	if err := flags.Parse(args); err != nil {
@@ -141,6 +153,9 @@ func (s testService) subscribe(ctx context.Context, db *mongo.Database) (*engine
 		if err := s.post(ctx, event); err != nil {
 			return err
 		}
+		if err := s.chargeCard(ctx, event.ID); err != nil {
+			return err
+		}
 		return s.writeLine(ctx, db, event.ID, event.Attempt)
 	}
 	if s.write == "guarded" {
@@ -161,19 +176,44 @@ func (s testService) subscribe(ctx context.Context, db *mongo.Database) (*engine
 // writeLine writes an event's line of the ledger. Only an upsert is correct without a guard: an
 // insert doubles the line on a retry, and "first-attempt" takes a retry for a duplicate.
 func (s testService) writeLine(ctx context.Context, db *mongo.Database, event string, attempt int) (err error) {
-	ledger := db.Collection("ledger")
+	ledger := db.Client().Database(cmp.Or(s.ledger, db.Name())).Collection("ledger")
 	line := bson.M{"event": event, "kind": "charge", "at": time.Now(), "process": os.Getpid()}
 	switch s.write {
 	case "insert", "guarded":
 		_, err = ledger.InsertOne(ctx, line)
 	case "upsert":
 		_, err = ledger.UpdateOne(ctx, bson.M{"_id": event}, bson.M{"$setOnInsert": line}, options.UpdateOne().SetUpsert(true))
+	case "unsteady": // too long for an ID, and never the same
+		_, err = ledger.InsertOne(ctx, bson.M{"event": event, "blob": strings.Repeat(rand.Text(), 8)})
 	case "first-attempt":
 		if attempt == 1 {
 			_, err = ledger.InsertOne(ctx, line)
 		}
 	}
 	return err
+}
+
+// chargeCard calls an outside service, and prints its own credential as a careless program does.
+func (s testService) chargeCard(ctx context.Context, event string) error {
+	if s.charge == "" {
+		return nil
+	}
+	fmt.Println("charging with", os.Getenv("PAY_SECRET"))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, os.ExpandEnv(s.provider)+"/charges", strings.NewReader(`{"cents": 100}`))
+	if err != nil {
+		return err
+	}
+	if s.charge == "keyed" {
+		request.Header.Set("Idempotency-Key", event)
+	}
+	answer, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	if answer.StatusCode != http.StatusOK {
+		err = errors.New(answer.Status)
+	}
+	return errors.Join(err, answer.Body.Close())
 }
 
 // post makes the handler visible.

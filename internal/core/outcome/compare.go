@@ -207,6 +207,7 @@ func changeOf(r Record, changes ...change) Difference {
 	for _, c := range changes {
 		r.Fields = withOnce(r.Fields, c.path)
 		r.Changes = withOnce(r.Changes, c.kind)
+		r.ByField = append(r.ByField, FieldChange{clauseOf(c), c.risesByOne})
 		r.IsShorter = r.IsShorter || c.isShorter
 		r.HasLink = r.HasLink || c.isLink
 	}

@@ -76,6 +76,15 @@ type Record struct {
 	IsShorter bool `json:",omitempty"`
 	// Words are those of a record that is missing or extra, such as `status "failed"`.
 	Words []string
+	// ByField has each of Fields on its own.
+	ByField []FieldChange `json:"-"`
+}
+
+// FieldChange is the difference of one field. RisesByOne says that its number is the next after
+// that of the reference.
+type FieldChange struct {
+	Difference
+	RisesByOne bool
 }
 
 // IsMissing reports whether only the reference has the record.

@@ -4,11 +4,10 @@ package chaos
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/reports"
 )
@@ -17,10 +16,13 @@ const tableKey = `"recovery" is the real time from the fault to the end of the d
 "next attempt" is the guarantee of exactly one next attempt. "-" had nothing to check.
 "all else" has the other invariants, and the scenario's expected outcome.`
 
-const collectionsKey = `A collection's column says whether it ends as it does without a fault. "*" marks a known failure.`
+const foreignKey = `"recovery" is the real time from the fault to the last write or call. "attempts" counts the starts of
+the handler, and "side effects" how often its first call or write has had an effect. "-" had nothing to check.`
 
-// guaranteeColumns names the invariants that have a column of their own, by their IDs.
-var guaranteeColumns = []struct{ id, name string }{{"I2", "convergence"}, {"I3", "fencing"}, {"I6", "next attempt"}}
+const collectionsKey = `The column of a collection or a call says whether it is as without a fault. "*" marks a known failure.`
+
+// guaranteeColumns names the checks that have a column of their own, each with its invariant.
+var guaranteeColumns = []struct{ id, name string }{{"I2", convergence}, {"I3", fencing}, {"I6", nextAttempt}}
 
 // asRun returns the report of a row in the form of a single fault.
 func (r *Report) asRun() *singleRun {
@@ -49,21 +51,35 @@ func (r *Report) cells(collections []string) []crashtable.Cell {
 	if r.ofService && !r.sawHandlers {
 		effects.Text = "unseen"
 	}
+	switch {
+	case r.isAbsent:
+		recovery.Text = "no such window"
+		effects.Text = "-"
+	case r.round != nil && r.isForeign:
+		recovery.Runs = 1
+		recovery.Recovery = r.round.Recovery
+		recovery.Text = r.recoveryText()
+	}
+	if r.round != nil && !r.sawHandlers && len(r.life.Starts) > 0 {
+		effects.Text = fmt.Sprint(countEffects(r.round.Trace, r.life))
+		if r.isForeign {
+			attempts.Text = r.attemptsText()
+		}
+	}
+	isCompared := slices.ContainsFunc(slices.Concat(r.Result.Checks, r.accepted), func(c reports.Check) bool { return c.Statement == dataStatement })
 	row := []crashtable.Cell{recovery, attempts, effects}
 	for _, collection := range collections {
-		cell := harmCell(collection, []singleRun{*r.asRun()})
-		if cell.Text == "ok" && r.Result.Skipped != "" {
+		cell := harmCell(collection, collections, []singleRun{*r.asRun()})
+		if cell.Text == "ok" && (r.Result.Skipped != "" || !isCompared) {
 			cell.Text = "-"
 		}
 		row = append(row, cell)
 	}
 	others := slices.DeleteFunc(slices.Concat(r.Result.Checks, r.accepted), func(c reports.Check) bool { return c.Statement == dataStatement })
 	for _, column := range guaranteeColumns {
-		var own []reports.Check
-		if i := slices.IndexFunc(others, func(c reports.Check) bool { return c.ID == column.id }); i >= 0 {
-			own = append(own, others[i])
-			others = slices.Delete(others, i, i+1)
-		}
+		isOwn := func(c reports.Check) bool { return keyOf(&c) == column.id || keyOf(&c) == column.name }
+		own := slices.DeleteFunc(slices.Clone(others), func(c reports.Check) bool { return !isOwn(c) })
+		others = slices.DeleteFunc(others, isOwn)
 		row = append(row, r.verdictCell(column.name, own))
 	}
 	row = append(row, r.verdictCell(allElse, others))
@@ -71,6 +87,36 @@ func (r *Report) cells(collections []string) []crashtable.Cell {
 		row[i].Window = r.window
 	}
 	return row
+}
+
+func (r *Report) recoveryText() string {
+	switch {
+	case r.round.Trace.FirstFault() < 0:
+		return "no fault"
+	case !r.round.Settled:
+		return "never"
+	}
+	return fmt.Sprintf("%.1fs", r.round.Recovery.Seconds())
+}
+
+// attemptsText also says whether the queue has stopped a job that never succeeds.
+func (r *Report) attemptsText() string {
+	switch {
+	case r.window != player.CrashEveryTime && r.window != player.ErrorEveryTime:
+		return fmt.Sprint(r.attempts())
+	case hasNoLimit(r.round.Trace, r.life):
+		return fmt.Sprint(r.attempts(), ", no limit seen")
+	}
+	return fmt.Sprint(r.attempts(), ", then none")
+}
+
+func countEffects(trace player.Trace, life *player.Life) (count int) {
+	for _, step := range trace {
+		if step.Changes && slices.Contains(life.Starts, step.Name) {
+			count++
+		}
+	}
+	return count
 }
 
 // verdictCell joins some checks. None of them is "ok" in a run that was skipped.
@@ -87,76 +133,4 @@ func (r *Report) verdictCell(column string, checks []reports.Check) crashtable.C
 		}
 	}
 	return cell
-}
-
-// print writes the table, what has failed, and the verdict. A single row comes with its timeline.
-func (t *TableReport) print(out io.Writer) error {
-	if only := t.Reports[0]; len(t.Tables) == 1 && len(t.Tables[0].Rows()) == 1 && only.run != nil {
-		if err := reports.Timeline(out, only.run.Journal); err != nil {
-			return err
-		}
-		fmt.Fprintln(out)
-	}
-	for _, table := range t.Tables {
-		fmt.Fprintf(out, "%s\n\n", &table)
-	}
-	all := &Report{ofService: t.Reports[0].ofService}
-	var results []reports.Result
-	var notChecked []string
-	for _, r := range t.Reports {
-		r.printProblems(out)
-		all.stall = max(all.stall, r.stall)
-		all.sawHandlers = all.sawHandlers || r.sawHandlers
-		all.isForeign = all.isForeign || r.isForeign
-		all.accepted = append(all.accepted, r.accepted...)
-		if r.Result.Note != "" {
-			all.warn(r.Result.Name + ": " + r.Result.Note)
-		}
-		if r.Result.Inconclusive {
-			all.inconclusive("see the lines with SKIP")
-		} else if r.Result.Status() == reports.Skipped {
-			notChecked = append(notChecked, r.Result.Name)
-		}
-		all.Result.Checks = append(all.Result.Checks, r.Result.Checks...)
-		results = append(results, r.Result)
-	}
-	for _, sentence := range t.scope {
-		fmt.Fprintf(out, "%s%s.\n", strings.ToUpper(sentence[:1]), sentence[1:])
-	}
-	if len(notChecked) > 0 {
-		fmt.Fprintf(out, "These rows were not checked: %s.\n", strings.Join(notChecked, ", "))
-	}
-	all.printRemarks(out, results...)
-	_, err := fmt.Fprintf(out, "%s.\n", all.verdict())
-	return err
-}
-
-// printStory prints the details of a check's first violation: the values, and how to accept it.
-func printStory(out io.Writer, check reports.Check) {
-	for line := range strings.Lines(check.Violations[0].Story) {
-		fmt.Fprint(out, "        ", inert.Text(line))
-	}
-}
-
-// printProblems prints the first violation of each check, and why a run was skipped.
-func (r *Report) printProblems(out io.Writer) {
-	if r.Holds() {
-		return
-	}
-	if r.Result.Failed > 1 {
-		fmt.Fprintf(out, "%s, in %d runs\n", r.Result.Name, r.Result.Failed)
-	} else {
-		fmt.Fprintln(out, r.Result.Name)
-	}
-	if r.Result.Skipped != "" {
-		fmt.Fprintf(out, "  SKIP  %s\n", r.Result.Skipped)
-	}
-	for _, check := range r.Result.Checks {
-		if len(check.Violations) == 0 {
-			continue
-		}
-		fmt.Fprintf(out, "  FAIL  %s\n", inert.Text(violationLines(check)[0]))
-		printStory(out, check)
-	}
-	fmt.Fprintf(out, "  again: %s\n\n", r.Result.Reproduce)
 }

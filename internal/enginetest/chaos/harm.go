@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
@@ -38,6 +40,11 @@ var harms = map[string]string{
 	"I15": "the replies about a lease contradict each other, so an attempt may run twice",
 	"I16": "an event waits for a lease that was not released",
 
+	convergence:  "the queue leaves work undone",
+	fencing:      "the queue accepts a late write, which can overwrite a newer attempt",
+	nextAttempt:  "the queue's retry is missing or doubled",
+	attemptLimit: "the queue ignores its limit of attempts after a crash",
+
 	"closing":              "a deployment repeats or delays an event",
 	"fairness":             "a failing topic keeps a healthy one waiting",
 	"recovery in time":     "events are left undone",
@@ -52,11 +59,14 @@ func explain(result *reports.Result, round *player.Round, window string) {
 	outcomes := scenarios.Outcomes(round.Journal)
 	for i := range result.Checks {
 		check := &result.Checks[i]
-		key, _, ofData := splitHarm(check)
+		key, subject, ofData := splitHarm(check)
 		if !ofData {
 			key = keyOf(check)
 		}
 		harm := harms[key]
+		if ofData && state.HostOf(subject) != "" {
+			harm = strings.Replace(harm, "a write", "a call", 1)
+		}
 		if !ofData && slices.ContainsFunc(outcomes, func(o scenarios.Outcome) bool { return o.Effects > 1 }) {
 			harm += ", and an effect has happened twice"
 		}
@@ -74,7 +84,19 @@ func explain(result *reports.Result, round *player.Round, window string) {
 			} else {
 				v.What = harm + ": " + v.What
 			}
-			v.Story = strings.TrimSpace(v.Story+"\n"+acceptance(lineOf(check, window))) + "\n"
+			v.What = redact.Known(v.What)
+			v.Story = strings.TrimSpace(redact.Known(v.Story)+"\n"+acceptance(lineOf(check, window))) + "\n"
+		}
+	}
+}
+
+// addTimeline adds the trace to the last failure of a round, so that it is told once. An invariant
+// of the protocol has its page instead.
+func addTimeline(result *reports.Result, round *player.Round) {
+	for _, check := range slices.Backward(result.Checks) {
+		if isViolated(check) && (check.Statement == dataStatement || statements[keyOf(&check)] != "") {
+			check.Violations[0].Story += slices.Concat(round.Trace, round.Probe).Timeline()
+			return
 		}
 	}
 }

@@ -3,10 +3,14 @@ package chaos
 // A failure has a line, by which a gate accepts it:
 //
 //	doubled in ledger
+//	doubled in orders.paidCents
+//	doubled in POST pay.example/charges
+//	fencing
 //	I14 at event.read
 //
 // That is the failed check, and then the window: a row, a command or a run without an injection
-// point. A line without a window accepts the failure in all of them.
+// point. A line without a window accepts the failure in all of them, and one with a collection in
+// all its fields.
 
 import (
 	"cmp"
@@ -31,7 +35,8 @@ type knownLine struct {
 }
 
 var checkNames = regexp.MustCompile(
-	`^(I[1-9]\d?|(lost|doubled|undone|changed) in \S+|closing|fairness|recovery in time|as in the simulation)$`)
+	`^(I[1-9]\d?|(lost|doubled|undone|changed) in ([A-Z]+ )?\S+|closing|convergence|fencing|next attempt|attempt limit|` +
+		`fairness|recovery in time|as in the simulation)$`)
 
 // Add adds a line. A * in its window matches anything.
 func (k *Known) Add(line string) error {
@@ -48,7 +53,7 @@ func (k *Known) Add(line string) error {
 // accepting returns the first line that accepts a failed check in a window, or "".
 func (k *Known) accepting(check *reports.Check, window string) (text string) {
 	for _, line := range k.lines {
-		if line.check == keyOf(check) && line.window.MatchString(window) {
+		if isWithin(keyOf(check), line.check) && line.window.MatchString(window) {
 			line.matched = true
 			text = cmp.Or(text, line.text)
 		}
@@ -69,16 +74,33 @@ func (k *Known) unmatched() (texts []string) {
 func keyOf(check *reports.Check) string { return cmp.Or(check.ID, check.Name) }
 
 // lineOf returns the line of a failed check. Harm to the data has no window in it: one handler
-// that is not idempotent fails in many, and with several events, timing decides in which.
+// that is not idempotent fails in many, and with several events, timing decides in which. Nor has a
+// guarantee, which is one fact about the queue.
 func lineOf(check *reports.Check, window string) string {
-	if _, _, ok := splitHarm(check); ok || window == "" {
+	if _, _, ok := splitHarm(check); ok || window == "" || statements[keyOf(check)] != "" {
 		return keyOf(check)
 	}
 	return keyOf(check) + atWindow + window
 }
 
-// acceptKnown takes the known failures out of a round's result, and returns them. They are in the
-// report's note instead, so that none looks like a check that has passed.
+func (r *Report) addKnownLines(lines []string) {
+	for _, line := range lines {
+		if !slices.Contains(r.knownLines, line) {
+			r.knownLines = append(r.knownLines, line)
+		}
+	}
+}
+
+// knownNote names the known failures of a report, or is empty.
+func (r *Report) knownNote() string {
+	if len(r.knownLines) == 0 {
+		return ""
+	}
+	return "known failure: " + strings.Join(r.knownLines, "; known failure: ")
+}
+
+// acceptKnown takes the known failures out of a round's result, and returns them. The report names
+// their lines instead, so that none looks like a check that has passed.
 func (r *Report) acceptKnown(result *reports.Result, window string) (accepted []reports.Check) {
 	result.Checks = slices.DeleteFunc(result.Checks, func(check reports.Check) bool {
 		if len(check.Violations) == 0 || r.known == nil {
@@ -89,9 +111,7 @@ func (r *Report) acceptKnown(result *reports.Result, window string) (accepted []
 			return false
 		}
 		accepted = append(accepted, check)
-		if note := "known failure: " + line; !slices.Contains(strings.Split(r.Result.Note, "; "), note) {
-			r.warn(note)
-		}
+		r.addKnownLines([]string{line})
 		return true
 	})
 	if result.Status() != reports.Violated {

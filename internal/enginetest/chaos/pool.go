@@ -45,6 +45,8 @@ type pool struct {
 	idle    chan *player.Bench
 	opening chan struct{} // a token for each bench that starts, which takes a whole core
 
+	warming sync.WaitGroup // see widen
+
 	// See adapt.
 	adapts bool
 	mu     sync.Mutex
@@ -70,6 +72,30 @@ func (c *Config) openPool(ctx context.Context, options player.Options) (*pool, e
 		p.running <- struct{}{}
 	}
 	return p, nil
+}
+
+// widen lets a foreign queue's rows begin together, on three benches for each core, and starts
+// those that are missing. Its rows wait for whole leases, and a stall spoils few of them.
+func (p *pool) widen() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.adapts && p.size < min(cap(p.running), 3*runtime.GOMAXPROCS(0)) {
+		p.size++
+		<-p.running
+	}
+	for range p.size - max(samples, len(p.idle)) {
+		p.warming.Go(func() {
+			p.running <- struct{}{}
+			defer func() { <-p.running }()
+			p.opening <- struct{}{}
+			bench, err := p.open()
+			if err != nil {
+				p.stop(err)
+				return
+			}
+			p.release(bench)
+		})
+	}
 }
 
 // try runs a trial on a free bench.
@@ -119,7 +145,7 @@ func (p *pool) tryOn(take func() (*player.Bench, error), trial player.Trial) (*p
 	case shrinks || (p.options.Database == "" && mayHavePendingWork(trial, round)):
 		p.retire(bench)
 	default:
-		p.idle <- bench
+		p.release(bench)
 	}
 	return round, nil
 }
@@ -166,6 +192,9 @@ func (p *pool) adapt(round *player.Round) (shrinks bool) {
 }
 
 func mayHavePendingWork(trial player.Trial, round *player.Round) bool {
+	if round.Idled > 0 { // one of its workers is of no use
+		return true
+	}
 	if !round.Foreign {
 		return !round.Settled
 	}
@@ -192,6 +221,15 @@ func (p *pool) open() (*player.Bench, error) {
 	return player.OpenBench(p.ctx, p.options, p.workers, p.first.Queue())
 }
 
+// release keeps a bench for the next trial, if there is room.
+func (p *pool) release(bench *player.Bench) {
+	select {
+	case p.idle <- bench:
+	default:
+		p.retire(bench)
+	}
+}
+
 func (p *pool) retire(bench *player.Bench) {
 	if err := bench.Close(); err != nil {
 		p.options.Warn(err.Error())
@@ -200,6 +238,7 @@ func (p *pool) retire(bench *player.Bench) {
 
 // close needs all trials to have ended.
 func (p *pool) close() {
+	p.warming.Wait()
 	var closing sync.WaitGroup
 	for len(p.idle) > 0 {
 		bench := <-p.idle

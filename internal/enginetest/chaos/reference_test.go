@@ -32,7 +32,7 @@ func shop(run, lines int, status string, balance int) player.Data {
 }
 
 func TestEachHarmIsNamedWithItsCollection(t *testing.T) {
-	want := newReference([]player.Data{shop(1, 2, "paid", 20), shop(2, 2, "paid", 20), shop(3, 2, "paid", 20)}, nil)
+	want := newReference([]player.Data{shop(1, 2, "paid", 20), shop(2, 2, "paid", 20), shop(3, 2, "paid", 20)}, nil, &player.Life{})
 	for _, c := range []struct {
 		data       player.Data
 		check      string
@@ -40,12 +40,12 @@ func TestEachHarmIsNamedWithItsCollection(t *testing.T) {
 	}{
 		{shop(9, 2, "paid", 20), sameData, true},
 		{shop(9, 3, "paid", 20), "doubled in ledger", true},
-		{shop(9, 2, "paid", 30), "doubled in accounts", true},
+		{shop(9, 2, "paid", 30), "doubled in accounts.balance", true},
 		{shop(9, 1, "paid", 20), "lost in ledger", false},
-		{shop(9, 2, "paid", 10), "lost in accounts", false},
-		{shop(9, 2, "open", 20), "undone in orders", false},
+		{shop(9, 2, "paid", 10), "lost in accounts.balance", false},
+		{shop(9, 2, "open", 20), "undone in orders.status", false},
 	} {
-		checks := want.checks(c.data)
+		checks := dataChecks(want.compare(c.data))
 		if len(checks) != 1 || checks[0].Name != c.check || want.isComplete(c.data) != c.isComplete {
 			t.Errorf("want %s, complete: %v; got %+v, %v", c.check, c.isComplete, checks, want.isComplete(c.data))
 		}
@@ -53,16 +53,17 @@ func TestEachHarmIsNamedWithItsCollection(t *testing.T) {
 }
 
 func TestACollectionThatDiffersWithoutFaultsIsListedAsUnchecked(t *testing.T) {
-	want := newReference([]player.Data{shop(1, 2, "paid", 20), shop(2, 3, "paid", 20), shop(3, 2, "paid", 20)}, nil)
-	checks := want.checks(shop(9, 5, "open", 20))
-	if len(checks) != 1 || checks[0].Name != "undone in orders" || !slices.Contains(want.unchecked(), "ledger") {
-		t.Errorf("want only the order to differ, and the ledger unchecked; got %+v, %q", checks, want.unchecked())
+	want := newReference([]player.Data{shop(1, 2, "paid", 20), shop(2, 3, "paid", 20), shop(3, 2, "paid", 20)}, nil, &player.Life{})
+	checks := dataChecks(want.compare(shop(9, 5, "open", 20)))
+	unchecked, _ := want.unchecked()
+	if len(checks) != 1 || checks[0].Name != "undone in orders.status" || !slices.Contains(unchecked, "ledger") {
+		t.Errorf("want only the order to differ, and the ledger unchecked; got %+v, %q", checks, unchecked)
 	}
 }
 
 func TestAKnownLineAcceptsOnlyItsCheckInItsWindows(t *testing.T) {
 	var known Known
-	for _, line := range []string{"I14  at update jobs (*", "lost in ledger", "I9"} {
+	for _, line := range []string{"I14  at update jobs (*", "lost in ledger", "doubled in orders.attempts", "doubled in POST pay.example/charges", "I9"} {
 		if err := known.Add(line); err != nil {
 			t.Fatal(err)
 		}
@@ -76,6 +77,10 @@ func TestAKnownLineAcceptsOnlyItsCheckInItsWindows(t *testing.T) {
 		{reports.Check{ID: "I1"}, "update jobs (status)", ""},
 		{reports.Check{Name: "lost in ledger"}, "event.read", "lost in ledger"},
 		{reports.Check{Name: "doubled in ledger"}, "event.read", ""},
+		{reports.Check{Name: "lost in ledger.cents"}, "event.read", "lost in ledger"},
+		{reports.Check{Name: "doubled in orders.attempts"}, "event.read", "doubled in orders.attempts"},
+		{reports.Check{Name: "doubled in orders.paidCents"}, "event.read", ""},
+		{reports.Check{Name: "doubled in POST pay.example/charges"}, "event.read", "doubled in POST pay.example/charges"},
 	} {
 		if got := known.accepting(&c.check, c.window); got != c.want {
 			t.Errorf("%s at %s: want %q, got %q", c.check.Title(), c.window, c.want, got)
@@ -89,23 +94,59 @@ func TestAKnownLineAcceptsOnlyItsCheckInItsWindows(t *testing.T) {
 	}
 }
 
-func TestEachCauseOfTheSingleFaultsHasItsOwnResult(t *testing.T) {
+func TestEachWindowOfTheSingleFaultsHasItsOwnResult(t *testing.T) {
 	failed := func(id, name, statement string) []reports.Check {
 		return []reports.Check{{ID: id, Name: name, Statement: statement, Violations: []reports.Violation{{What: "harm"}}}}
 	}
-	s := &singles{table: &Table{}, runs: []singleRun{
+	table := &Table{}
+	table.Service.Workers = []string{"worker"}
+	s := &singles{table: table, runs: []singleRun{
 		{window: "a backlog", failed: failed("I9", "", "")},
 		{window: "event.read", fault: "crash", failed: failed("I9", "", "")},
 		{window: "event.read", fault: "refusal", failed: failed("I14", "", "")},
 		{window: "attempt.succeed", fault: "refusal", failed: failed("I14", "", "")},
 		{window: "attempt.succeed", fault: "crash", failed: failed("", "doubled in ledger", dataStatement)},
+		{window: "find ledger", fault: "crash", unreached: "it was not sent"},
 		{window: "insert ledger", fault: "crash", failed: failed("", "doubled in ledger", dataStatement)},
 	}}
 	var got []string
-	for _, cause := range s.causes() {
-		got = append(got, fmt.Sprint(cause.Result.Name, ": ", cause.Result.Failed))
+	for _, row := range s.rows() {
+		got = append(got, fmt.Sprint(row.Result.Name, ": ", row.Result.Failed, " ", row.Result.Status()))
 	}
-	if want := []string{"I9: 2", "I14 at event.read: 1", "I14 at attempt.succeed: 1", "doubled in ledger: 2"}; !slices.Equal(got, want) {
+	want := []string{
+		"a backlog: 1 violated", "event.read: 2 violated", "attempt.succeed: 2 violated", "find ledger: 0 skipped", "insert ledger: 1 violated",
+	}
+	if !slices.Equal(got, want) {
 		t.Errorf("want %q, got %q", want, got)
+	}
+}
+
+func TestACollectionThatIsAlsoTheQueueIsComparedByField(t *testing.T) {
+	order := func(fields string) player.Data {
+		record := state.New(state.Document, "orders")
+		record.Set("", `{"_id": 1, "customer": "ada", "currency": "eur", "city": "bern", `+fields+`}`)
+		var data player.Data
+		data.Records = []state.Record{record}
+		return data
+	}
+	life := &player.Life{Collection: "orders", Queue: []string{"orders"}, Results: map[string]bool{
+		"orders.status": true, "orders.paidCents": true, "orders.mails": true,
+	}}
+	plain := order(`"status": "paid", "attempts": 1, "paidCents": 100, "mails": 1`)
+	want := newReference([]player.Data{plain, plain, plain}, nil, life)
+	want.learnCounters(order(`"status": "paid", "attempts": 2, "paidCents": 100, "mails": 1`))
+	for fields, names := range map[string][]string{
+		`"status": "paid", "attempts": 7, "paidCents": 100, "mails": 1, "error": "down"`: {sameData},
+		`"status": "paid", "attempts": 2, "paidCents": 200, "mails": 2`:                  {"doubled in orders.mails", "doubled in orders.paidCents"},
+		`"status": "open", "attempts": 2, "paidCents": 100, "mails": 1`:                  {"undone in orders.status"},
+	} {
+		var got []string
+		for _, check := range dataChecks(want.compare(order(fields))) {
+			got = append(got, check.Name)
+		}
+		slices.Sort(got)
+		if !slices.Equal(got, names) {
+			t.Errorf("%s: want %q, got %q", fields, names, got)
+		}
 	}
 }

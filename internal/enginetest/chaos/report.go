@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/properties"
@@ -32,12 +33,19 @@ type Report struct {
 	run      *scenarios.Run
 	outcomes []scenarios.Outcome
 
+	// A service's row has a round, whose job has that life.
+	round *player.Round
+	life  *player.Life
+	// isAbsent says that the queue has no such window. isSummary says that the report is no row.
+	isAbsent, isSummary bool
+
 	ofService   bool
 	sawHandlers bool     // of the service, in some round
 	collections []string // the service's own, which are compared
 	isForeign   bool     // the service does not follow the protocol
 	known       *Known
 	accepted    []reports.Check // the failed checks that are known
+	knownLines  []string        // that have accepted those
 	unknown     map[string]int  // the service's commands that were not recognized
 }
 
@@ -66,7 +74,7 @@ func WritePages(dir string, pages []Page) error {
 		if err := p.page.Write(&html); err != nil {
 			return err
 		}
-		if err := os.WriteFile(filepath.Join(dir, p.file), html.Bytes(), 0o666); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, p.file), []byte(redact.Known(html.String())), 0o666); err != nil {
 			return err
 		}
 	}
@@ -99,6 +107,7 @@ func (r *Report) warn(warning string) {
 const (
 	inconclusivePrefix = "inconclusive: "
 	notCheckedPrefix   = "not checked: "
+	absentPrefix       = "no such window: "
 )
 
 // inconclusive keeps the first reason why the run proves nothing. A violation still wins.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
@@ -24,6 +25,7 @@ type Config struct {
 	Variant  scenarios.Variant
 	Plan     player.Plan
 	Service  player.Service // without Workers, the built-in worker runs
+	StepDown bool           // see player.Options
 	Database string         // empty for a temporary one
 	MongoDB  string         // see CheckMongoDB
 	Mutant   string         // enabled in the built-in worker
@@ -46,8 +48,14 @@ func (c *Config) open(ctx context.Context) (options player.Options, db database,
 	if err != nil {
 		return options, db, err
 	}
-	c.Again = redact.Text(c.Again, db.uri)
-	options = player.Options{URI: db.uri, Database: c.Database, Self: []string{simrun, "work"}, Primary: db.primary}
+	if len(c.Service.Workers) > 0 {
+		redact.RememberEnvironment(os.Environ())
+		for _, command := range append([]string{c.Service.Publisher, c.Service.Load}, c.Service.Workers...) {
+			redact.RememberCommand(command)
+		}
+	}
+	c.Again = redact.Known(strings.ReplaceAll(c.Again, db.uri, redact.URI(db.uri)))
+	options = player.Options{URI: db.uri, Database: c.Database, StepDown: c.StepDown, Self: []string{simrun, "work"}, Primary: db.primary}
 	if c.Mutant != "" {
 		options.Self = append(options.Self, c.Mutant)
 	}
@@ -67,6 +75,7 @@ func (c *Config) newReport() *Report {
 
 // Run writes progress and the verdict to out.
 func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
+	out = masked{out}
 	options, db, err := c.open(ctx)
 	if err != nil {
 		return nil, err
@@ -81,6 +90,9 @@ func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
 	}
 	warnings.moveTo(report)
 	report.countUnknown()
+	if note := report.knownNote(); note != "" {
+		report.warn(note)
+	}
 	if err := report.unlessInconclusive(ctx, err); err != nil {
 		if report.Result.Note != "" {
 			err = fmt.Errorf("%w\nWarning: %s", err, report.Result.Note)
@@ -88,6 +100,14 @@ func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
 		return nil, err
 	}
 	return report, report.conclude(out)
+}
+
+// masked hides the service's secrets, which a journal may have in any document.
+type masked struct{ io.Writer }
+
+func (m masked) Write(text []byte) (int, error) {
+	_, err := io.WriteString(m.Writer, redact.Known(string(text)))
+	return len(text), err
 }
 
 // warnings collects those of runs that go on side by side.
@@ -141,7 +161,7 @@ func (c *Config) inject(ctx context.Context, options player.Options, out io.Writ
 	switch {
 	case c.Scenario == nil:
 		options.Say = out
-		random := &randomRun{Report: r, out: cmp.Or(c.Progress, out), save: c.saveRound}
+		random := &randomRun{Report: r, out: masked{cmp.Or(c.Progress, out)}, save: c.saveRound}
 		if err := player.Storm(ctx, options, c.Plan, random.addRound); err != nil {
 			return err
 		}
@@ -165,22 +185,29 @@ func (c *Config) tryScenario(ctx context.Context, options player.Options, out io
 	if err != nil {
 		return err
 	}
-	trial.Patience = c.Plan.Duration
-	service, err := c.openService(ctx, options)
+	service, err := c.openService(ctx, options, io.Discard)
 	if err != nil {
 		return err
 	}
 	defer service.close()
-	if queue := service.pool.first.Queue(); queue != nil {
+	if service.queue != nil {
 		return fmt.Errorf(`the scenarios are those of the protocol, which your service does not follow: %s; use "simrun table --worker"`,
-			queue.Foreign)
+			service.queue.Foreign)
 	}
+	trial = rowNamed(service.life.ProtocolRows(), trial.Name)
+	trial.Patience = c.Plan.Duration
 	round, checks, err := service.try(trial)
 	if err != nil {
 		return err
 	}
 	r.collections = service.collections
-	r.judgeRow(c.Scenario, trial, round, checks)
+	r.life = service.life
+	r.judgeRow(trial, round, checks)
+	if why := service.uncompared(); why != "" && c.Service.Load == "" {
+		r.inconclusive(why)
+	} else if why != "" {
+		r.warn(why)
+	}
 	requireOneChecked(r)
 	return r.printRun(out, c.Scenario)
 }
@@ -191,5 +218,5 @@ func (c *Config) saveRound(round *player.Round, record []byte) (path string, err
 	}
 	path = filepath.Join(c.Save, fmt.Sprintf("chaos-seed-%d-round-%d-%s.txt",
 		c.Plan.Seed, round.Number, round.Journal.Hash()[:8]))
-	return path, os.WriteFile(path, record, 0o666)
+	return path, os.WriteFile(path, []byte(redact.Known(string(record))), 0o666)
 }

@@ -21,7 +21,10 @@ import (
 // judgeRound checks what the round shows, after the checks that the caller has made. It returns the
 // result without adding it to the report, and apart from it the failures that are known.
 func (r *Report) judgeRound(round *player.Round, window string, more ...reports.Check) (result reports.Result, accepted []reports.Check) {
-	checks := append(slices.Clone(more), recoveryCheck(round.Settled))
+	checks := slices.Clone(more)
+	if !round.Foreign { // convergence covers it
+		checks = append(checks, recoveryCheck(round.Settled))
+	}
 	r.stall = max(r.stall, round.Slow)
 	if !r.ofService {
 		return r.judge(round.Journal, nil, checks...), nil
@@ -48,6 +51,7 @@ func (r *Report) judgeRound(round *player.Round, window string, more ...reports.
 	result = r.judge(round.Journal, ids, checks...)
 	explain(&result, round, window)
 	accepted = r.acceptKnown(&result, window)
+	addTimeline(&result, round)
 	return result, accepted
 }
 
@@ -76,18 +80,52 @@ func (r *Report) countUnknown() {
 }
 
 // judgeRow makes the report that of one row of a service's table.
-func (r *Report) judgeRow(s *scenarios.Scenario, row player.Trial, round *player.Round, checks []reports.Check) {
-	outcome, differences := compareWithScenario(s, round)
+func (r *Report) judgeRow(row player.Trial, round *player.Round, checks []reports.Check) {
+	if round.Absent != "" {
+		r.isAbsent = true
+		r.Result.Skipped = absentPrefix + round.Absent
+		return
+	}
+	if round.Journal == nil {
+		r.Result.Skipped = notCheckedPrefix + round.Unreached
+		return
+	}
+	r.round = round
+	scenario, err := scenarios.Lookup(row.Name)
+	isScenario := err == nil && !round.Foreign
+	outcome, differences := compareWithScenario(scenario, round, isScenario)
 	switch {
-	case len(round.Faults) == 0:
+	case isScenario && len(round.Faults) == 0:
 		r.skipRow(row, round)
-	case round.HandlersVisible:
+	case round.Unreached == stalled:
+		r.inconclusive(stalled)
+	case round.Unreached != "":
+		r.Result.Skipped = notCheckedPrefix + round.Unreached
+	case isScenario && round.HandlersVisible:
 		checks = append(checks, r.expectedCheck(differences, round.Slow, round.Lease))
 	}
-	result, _ := r.judgeRound(round, s.Name, checks...)
+	result, _ := r.judgeRound(round, row.Name, checks...)
 	result.Note = r.Result.Note
 	r.Result = result
-	r.keepRun(&scenarios.Run{Journal: round.Journal}, outcome)
+	if !round.Foreign {
+		r.keepRun(&scenarios.Run{Journal: round.Journal}, outcome)
+	}
+}
+
+// attempts counts those of the row's job.
+func (r *Report) attempts() int {
+	if len(r.outcomes) > 0 {
+		return len(r.outcomes[0].Attempts)
+	}
+	return r.round.Trace.Count(player.HandlerStart)
+}
+
+// progress is the verdict on a row, in a few words.
+func (r *Report) progress() string {
+	if r.Result.Status() == reports.Skipped {
+		return r.Result.Skipped
+	}
+	return r.asRun().verdict()
 }
 
 // skipRow says why a row has not had its fault. If the fault needs what the service does not use or
@@ -106,13 +144,19 @@ func (r *Report) skipRow(row player.Trial, round *player.Round) {
 
 // compareWithScenario finds the event that the fault has hit: one that has ended as the scenario
 // expects, or else the one with the most attempts. The invariants judge the others.
-func compareWithScenario(s *scenarios.Scenario, round *player.Round) (hit scenarios.Outcome, differences []string) {
+func compareWithScenario(s *scenarios.Scenario, round *player.Round, isScenario bool) (hit scenarios.Outcome, differences []string) {
+	if round.Foreign {
+		return hit, nil
+	}
 	var state *properties.State
 	properties.Fold(round.Journal, func(now *properties.State, _ *journal.Event) { state = now })
 	outcomes := scenarios.Outcomes(round.Journal)
 	slices.SortStableFunc(outcomes, func(a, b scenarios.Outcome) int { return cmp.Compare(len(b.Attempts), len(a.Attempts)) })
 	differences = []string{"events: 0, expected at least 1"}
 	for i, outcome := range outcomes {
+		if !isScenario {
+			return outcome, nil
+		}
 		variant := scenarios.DefaultVariant
 		if policy := state.SubscriptionOf(outcome.Group, outcome.Topic); policy != nil && (policy.AtMostOnce || policy.MaxRetries == 0) {
 			variant.Delivery = engine.AtMostOnce

@@ -1,16 +1,16 @@
 package chaos
 
 // Runs each single fault on a service, and sums them up: one report for the runs, and one for each
-// cause of a failure.
+// window.
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -27,7 +27,6 @@ type singles struct {
 	service *service
 	out     io.Writer
 
-	mu      sync.Mutex
 	started int // trials so far
 	planned int // those of them that are reported
 	runs    []singleRun
@@ -44,23 +43,37 @@ type singleRun struct {
 	unreached            string
 	hasFault, isCompared bool
 	failed, accepted     []reports.Check
+	knownLines           []string
 	page                 *reports.Page // of a failed run
 }
 
 func (t *Table) newSingles(service *service, out io.Writer) *singles {
 	report := t.newReport()
 	report.Result.Name = "single faults"
+	report.isSummary = true
 	return &singles{Report: report, table: t, service: service, out: out}
 }
 
+// inject runs the faults. If it cannot run all, the report says so.
+func (s *singles) inject(ctx context.Context) error {
+	err := s.runAll()
+	why := whyInconclusive(ctx, err)
+	if why == "" {
+		return err
+	}
+	s.inconclusive("not all were run: " + why)
+	return nil
+}
+
 // runAll runs the scenes, which have no fault, and then the faults at the commands that they show.
-// A foreign queue has no rows, so its table always has the crashes.
-func (s *singles) runAll() error {
-	scenes := s.service.pool.first.Scenes()
-	if !s.table.SingleFaults {
+// The table of a foreign queue always has the crashes, which cover what its life leaves out.
+func (s *singles) runAll() (err error) {
+	scenes, rounds := s.service.pool.first.Scenes(), []*player.Round{s.service.plain}
+	if s.table.SingleFaults {
+		rounds, err = s.tryEach(scenes)
+	} else {
 		scenes = scenes[:1]
 	}
-	rounds, err := s.tryEach(scenes)
 	if err != nil {
 		return err
 	}
@@ -100,6 +113,7 @@ func (s *singles) tryEach(trials []player.Trial) ([]*player.Round, error) {
 			}
 			round.Journal = nil // hundreds of them would fill the memory
 			round.Data = player.Data{}
+			round.Trace = nil
 			rounds[i] = round
 			return nil
 		})
@@ -109,8 +123,8 @@ func (s *singles) tryEach(trials []player.Trial) ([]*player.Round, error) {
 
 // add judges a round, and prints its verdict.
 func (s *singles) add(number int, trial player.Trial, round *player.Round, checks []reports.Check) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.service.judging.Lock()
+	defer s.service.judging.Unlock()
 	run := singleRun{number: number, name: trial.Name, window: trial.Name, unreached: round.Unreached, hasFault: len(round.Faults) > 0}
 	if fault, ok := trial.Fault(); ok {
 		run.window = fault.Point
@@ -127,14 +141,21 @@ func (s *singles) add(number int, trial player.Trial, round *player.Round, check
 }
 
 func (s *singles) judgeSingle(run *singleRun, round *player.Round, checks []reports.Check) {
+	s.knownLines = nil
 	result, accepted := s.judgeRound(round, run.window, checks...)
+	run.knownLines = s.knownLines
+	s.knownLines = nil
 	run.accepted = accepted
-	run.isCompared = len(checks) > 0
+	run.isCompared = slices.ContainsFunc(checks, func(check reports.Check) bool { return check.Statement == dataStatement })
 	s.run = nil // only a single round gets its timeline
+	s.round = nil
 	if s.Result.Runs == 0 {
+		s.round = &player.Round{Trace: round.Trace}
+	}
+	if s.Result.Runs == 0 && !round.Foreign {
 		s.run = &scenarios.Run{Journal: round.Journal}
 	}
-	if result.Failed > 0 {
+	if result.Failed > 0 && !round.Foreign {
 		run.page = reports.PageOfRecord(&scenarios.Run{Journal: round.Journal}, result)
 	}
 	for _, check := range result.Checks {
@@ -167,7 +188,7 @@ func (run *singleRun) verdict() string {
 	return "ok"
 }
 
-// finish returns the report of the runs, and then one for each cause. A fault that was not injected
+// finish returns the report of the runs, and then one for each window. A fault that was not injected
 // is no failure: a worker sends some commands only now and then.
 func (s *singles) finish() []*Report {
 	slices.SortFunc(s.runs, func(a, b singleRun) int { return cmp.Compare(a.number, b.number) })
@@ -193,45 +214,66 @@ func (s *singles) finish() []*Report {
 	if injected == 0 && count > 0 {
 		s.inconclusive("no fault was injected")
 	}
-	fmt.Fprintf(s.out, "\n%d single faults were injected. %d of %d runs failed.\n\n", injected, s.Result.Failed, s.Result.Runs)
-	s.Result.Failed = 0 // the causes count them
-	return append([]*Report{s.Report}, s.causes()...)
+	fmt.Fprintf(s.out, "%d single faults were injected. %d of %d runs failed.\n\n", injected, s.Result.Failed, s.Result.Runs)
+	s.Result.Failed = 0 // the rows count them
+	return append([]*Report{s.Report}, s.rows()...)
 }
 
-// causes groups the failed checks by their line. A check that fails without a fault too is one
-// cause, whatever the window.
-func (s *singles) causes() (all []*Report) {
+// rows returns a report for each window, with the failed checks of its runs. A check that fails
+// without a fault too is accepted by one line, whatever the window.
+func (s *singles) rows() (all []*Report) {
 	faultless := map[string]bool{}
 	for _, run := range s.runs {
 		for _, check := range run.failed {
 			faultless[keyOf(&check)] = faultless[keyOf(&check)] || run.fault == ""
 		}
 	}
-	byLine := map[string]*Report{}
+	byWindow := map[string]*Report{}
 	for _, run := range s.runs {
-		for _, check := range run.failed {
-			line, v := lineOf(&check, run.window), check.Violations[0]
-			if faultless[keyOf(&check)] {
-				v.Story = strings.Replace(v.Story, acceptance(line), acceptance(keyOf(&check)), 1)
-				line = keyOf(&check)
-			}
-			v.What += "; " + run.name
-			v.Reproduce = s.table.only(run.name)
-			cause := byLine[line]
-			if cause == nil {
-				v.Page = "cause.html"
-				check.Violations = nil
-				cause = s.table.newReport()
-				cause.Result.Name = line
-				cause.Result.Reproduce = v.Reproduce
-				cause.Result.Checks = []reports.Check{check}
-				cause.Pages = []Page{{v.Page, run.page}}
-				byLine[line] = cause
-				all = append(all, cause)
-			}
-			cause.Result.Failed++
-			cause.Result.Checks[0].Violations = append(cause.Result.Checks[0].Violations, v)
+		row := byWindow[run.window]
+		if row == nil {
+			row = s.table.rowReport(run.window)
+			row.Result.Reproduce = s.table.only(run.name)
+			row.Result.Skipped = notCheckedPrefix + run.unreached
+			byWindow[run.window] = row
+			all = append(all, row)
 		}
+		if run.unreached == "" {
+			row.Result.Skipped = ""
+		}
+		row.addRun(run, s.table.only(run.name), faultless)
 	}
 	return all
+}
+
+// addRun adds the failures of a run to the report of its window.
+func (r *Report) addRun(run singleRun, reproduce string, faultless map[string]bool) {
+	r.accepted = append(r.accepted, run.accepted...)
+	r.addKnownLines(run.knownLines)
+	if len(run.failed) == 0 {
+		return
+	}
+	const pageFile = "cause.html"
+	hasPage := r.Result.Failed == 0 && run.page != nil
+	if hasPage {
+		r.Pages = []Page{{pageFile, run.page}}
+	}
+	if r.Result.Failed == 0 {
+		r.Result.Reproduce = reproduce
+	}
+	failed := reports.Result{Failed: 1}
+	for _, check := range run.failed {
+		v := check.Violations[0]
+		if faultless[keyOf(&check)] {
+			v.Story = strings.Replace(v.Story, acceptance(lineOf(&check, run.window)), acceptance(keyOf(&check)), 1)
+		}
+		v.What += "; " + run.name
+		v.Reproduce = reproduce
+		if hasPage {
+			v.Page = pageFile
+		}
+		check.Violations = []reports.Violation{v}
+		failed.Checks = append(failed.Checks, check)
+	}
+	r.Result.Add(failed)
 }

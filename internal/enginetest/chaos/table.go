@@ -9,7 +9,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -34,10 +33,12 @@ type Table struct {
 type TableReport struct {
 	// Tables has that of the rows, and then that of the single faults. Either may be missing.
 	Tables []crashtable.Table
-	// Reports has one for each row, one for all single faults, and one for each cause among those.
+	// Reports has one for each row of both, and one for all single faults. Those for what no row has
+	// checked come last.
 	Reports []*Report
 
-	scope []string // see service.scope
+	guarantees []string // a line for each
+	scope      []string // see service.scope
 }
 
 // Holds is false after a violation, and if a row is inconclusive.
@@ -50,15 +51,33 @@ func (t *TableReport) Holds() bool {
 func (t *TableReport) Files(prefix string) (results []reports.Result, pages []Page) {
 	for i, r := range t.Reports {
 		r.PrefixPages(fmt.Sprintf("%s%d-", prefix, i+1))
-		results = append(results, r.Result)
+		results = append(results, r.rowResult())
 		pages = append(pages, r.Pages...)
 	}
 	for _, table := range t.Tables {
 		results[0].CrashTables = append(results[0].CrashTables, reports.TestTable{Test: "the " + table.Title, Table: table})
 	}
-	notes := slices.DeleteFunc(append(slices.Clone(t.scope), results[0].Note), func(note string) bool { return note == "" })
+	notes := slices.DeleteFunc(slices.Concat(t.guarantees, t.scope, []string{results[0].Note}), func(note string) bool { return note == "" })
 	results[0].Note = strings.Join(notes, "; ")
 	return results, pages
+}
+
+// rowResult returns the result of a table's report. A row whose only failures are known has not
+// passed, so it counts as skipped.
+func (r *Report) rowResult() reports.Result {
+	result := r.Result
+	result.IsRow = true
+	result.IsExcused = r.isAbsent
+	note := r.knownNote()
+	switch {
+	case note == "":
+	case result.Status() == reports.Holds:
+		result.Skipped = note
+		result.IsExcused = true
+	default:
+		result.Note = strings.TrimPrefix(result.Note+"; "+note, "; ")
+	}
+	return result
 }
 
 // rowTries is how often a row runs while a stall of the machine makes it inconclusive.
@@ -66,9 +85,14 @@ const rowTries = 3
 
 // Run writes progress, the tables and the verdict to out. After Ctrl-C, it reports the runs so far.
 func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
+	out = masked{out}
 	rows := t.selected(player.Rows())
 	if len(rows) == 0 && len(t.Service.Workers) == 0 {
 		return nil, fmt.Errorf("--only %q: no row begins with it", t.Only)
+	}
+	progress := masked{cmp.Or(t.Progress, out)}
+	if len(t.Service.Workers) > 0 {
+		fmt.Fprintln(progress, "starting MongoDB and the workers")
 	}
 	options, db, err := t.open(ctx)
 	if err != nil {
@@ -84,8 +108,8 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 			result.addRows("engine on real processes", nil)
 		}
 	} else {
-		fmt.Fprintf(out, "%d processes of your service on %s\n\n", t.Plan.Workers, db.description)
-		err = t.runService(ctx, options, rows, cmp.Or(t.Progress, out), result)
+		fmt.Fprintf(out, "%d processes of your service on %s\n", t.Plan.Workers, db.description)
+		err = t.runService(ctx, options, progress, result)
 	}
 	if err := db.close(); err != nil {
 		options.Warn("could not stop the database: " + err.Error())
@@ -103,6 +127,9 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 // addRows adds the table of the reports so far, which are those of the rows.
 func (t *TableReport) addRows(title string, collections []string) {
 	table := crashtable.Table{Title: title, Key: tableKey}
+	if len(t.Reports) > 0 && t.Reports[0].isForeign {
+		table.Key = foreignKey
+	}
 	for _, r := range t.Reports {
 		collections = withHarmed(slices.Clip(collections), slices.Concat(r.Result.Checks, r.accepted))
 	}
@@ -170,88 +197,7 @@ func (t *Table) runScenario(ctx context.Context, options player.Options, name st
 	return report, nil
 }
 
-// runService runs the rows, and then the single faults.
-func (t *Table) runService(ctx context.Context, options player.Options, rows []player.Trial, out io.Writer, result *TableReport) error {
-	service, err := t.openService(ctx, options)
-	if err != nil {
-		report := t.newReport()
-		report.Result.Name = "the service"
-		report.ofService = false // nothing is known of its handlers
-		result.Reports = []*Report{report}
-		return report.unlessInconclusive(ctx, err)
-	}
-	defer service.close()
-	result.scope = service.scope()
-	isForeign := service.pool.first.Queue() != nil
-	if !isForeign {
-		result.Reports, err = t.runRows(ctx, service, rows, out)
-		if err != nil {
-			return err
-		}
-		requireOneChecked(result.Reports...)
-		result.addRows("service", service.collections)
-	}
-	if t.SingleFaults || isForeign {
-		singles := t.newSingles(service, out)
-		if err := singles.runAll(); err != nil {
-			why := whyInconclusive(ctx, err)
-			if why == "" {
-				return err
-			}
-			singles.inconclusive("not all were run: " + why)
-		}
-		if len(singles.runs) > 0 || !singles.Holds() {
-			result.Reports = append(result.Reports, singles.finish()...)
-		}
-		if len(singles.runs) > 0 {
-			result.Tables = append(result.Tables, singles.windows())
-		}
-	}
-	if len(result.Reports) == 0 {
-		return fmt.Errorf("--only %q: no row and no single fault of this service begins with it", t.Only)
-	}
-	return nil
-}
-
-// runRows runs as many rows at once as a reference has samples. More benches would have to start
-// meanwhile, and their load could spoil a row.
-func (t *Table) runRows(ctx context.Context, service *service, rows []player.Trial, out io.Writer) ([]*Report, error) {
-	done := make([]*Report, len(rows))
-	var judging sync.Mutex // of the known lines, and of out
-	var parallel errgroup.Group
-	parallel.SetLimit(min(samples, t.benches()))
-	for i, row := range rows {
-		parallel.Go(func() error {
-			scenario, err := scenarios.Lookup(row.Name)
-			if err != nil {
-				return err
-			}
-			for range rowTries {
-				report := t.rowReport(row.Name)
-				done[i] = report
-				round, checks, err := service.try(row)
-				if err != nil {
-					return report.unlessInconclusive(ctx, err)
-				}
-				judging.Lock()
-				report.collections = service.collections
-				report.judgeRow(scenario, row, round, checks)
-				report.countUnknown()
-				fmt.Fprintf(out, "%s: %s\n", row.Name, report.asRun().verdict())
-				judging.Unlock()
-				if !round.Settled || !report.isSpoiled() {
-					break
-				}
-			}
-			return nil
-		})
-	}
-	err := parallel.Wait()
-	if len(rows) > 0 {
-		fmt.Fprintln(out)
-	}
-	return done, err
-}
-
 // isSpoiled reports whether a run was skipped, perhaps only because the machine stalled.
-func (r *Report) isSpoiled() bool { return r.Result.Status() == reports.Skipped && r.stall > 0 }
+func (r *Report) isSpoiled() bool {
+	return r.Result.Status() == reports.Skipped && r.stall > 0 && (r.Result.Inconclusive || !r.isForeign)
+}

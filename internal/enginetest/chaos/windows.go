@@ -12,8 +12,8 @@ import (
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
-const windowsKey = `A window is a command of the workers, or a run without an injection point.
-"runs" counts those that have had their fault. A collection's column names each harm, with the
+const windowsKey = `A window is a command or a call of the workers, or a run without an injection point.
+"runs" counts those that have had their fault. The column of a collection or a call names each harm, with the
 faults that have led to it. "undone" is a write that is left out of a document. "*" marks a known failure.`
 
 // allElse is the column of the checks that have none of their own.
@@ -43,7 +43,7 @@ func (s *singles) windows() crashtable.Table {
 		count.Text = fmt.Sprintf("%d of %d", count.Runs, count.Plans)
 		table.Cells = append(table.Cells, count)
 		for _, column := range append(slices.Clip(columns), allElse) {
-			cell := harmCell(column, runs)
+			cell := harmCell(column, columns, runs)
 			cell.Window = window
 			if cell.Text == "ok" && (count.Runs == 0 || (column != allElse && !runs[0].isCompared)) {
 				cell.Text = "-"
@@ -58,21 +58,32 @@ func (s *singles) windows() crashtable.Table {
 // without faults lack.
 func withHarmed(collections []string, checks []reports.Check) []string {
 	for _, check := range checks {
-		if _, collection, ok := splitHarm(&check); ok && !slices.Contains(collections, collection) {
-			collections = append(collections, collection)
+		if _, subject, ok := splitHarm(&check); ok && columnOf(subject, collections) == "" {
+			collections = append(collections, subject)
 		}
 	}
 	return collections
 }
 
+// columnOf returns the collection or the call that a subject belongs to, or "".
+func columnOf(subject string, columns []string) (column string) {
+	for _, each := range columns {
+		if isWithin(subject, each) && len(each) > len(column) {
+			column = each
+		}
+	}
+	return column
+}
+
 // harmCell sums up the failures of some runs in a collection's column, or in allElse.
-func harmCell(column string, runs []singleRun) crashtable.Cell {
+func harmCell(column string, columns []string, runs []singleRun) crashtable.Cell {
 	cell := crashtable.Cell{Fault: column}
 	var labels []string
 	faultsOf := map[string][]string{}
 	for _, run := range runs {
 		for i, check := range slices.Concat(run.failed, run.accepted) {
-			label, collection, ok := splitHarm(&check)
+			label, subject, ok := splitHarm(&check)
+			collection := columnOf(subject, columns)
 			if !ok {
 				label = keyOf(&check)
 				collection = allElse
@@ -81,12 +92,13 @@ func harmCell(column string, runs []singleRun) crashtable.Cell {
 				continue
 			}
 			cell.Outcome = cmp.Or(cell.Outcome, label)
+			field := strings.Replace(strings.TrimPrefix(subject, column), ".", " ", 1)
 			if i < len(run.failed) {
-				label = strings.ToUpper(label)
+				label = strings.ToUpper(label) + field
 				cell.Invariant = cmp.Or(cell.Invariant, check.Title())
 				cell.What = cmp.Or(cell.What, check.Violations[0].What)
 			} else {
-				label += "*"
+				label += field + "*"
 			}
 			if !slices.Contains(labels, label) {
 				labels = append(labels, label)
@@ -103,6 +115,9 @@ func harmCell(column string, runs []singleRun) crashtable.Cell {
 		} else if len(all) > 0 {
 			labels[i] += " (" + strings.Join(all, ", ") + ")"
 		}
+	}
+	if len(labels) > shown+1 {
+		labels = append(labels[:shown], fmt.Sprintf("and %d more", len(labels)-shown))
 	}
 	cell.Text = cmp.Or(strings.Join(labels, "; "), "ok")
 	return cell

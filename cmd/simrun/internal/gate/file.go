@@ -116,7 +116,7 @@ func (r reader) skip(section string) step {
 }
 
 // repeatable has the flags whose key takes a list.
-var repeatable = []string{"worker", "publish", "queue", "known", "ignore"}
+var repeatable = []string{"worker", "publish", "queue", "known", "ignore", "url-env", "mock", "allow", "idempotency-header"}
 
 // parseEntry passes the fields to a command as flags, and blames an error on the first field that
 // it mentions.
@@ -252,7 +252,8 @@ func (r reader) chaos(entries []value) []step {
 	var runs []*chaos.Config
 	for _, entry := range entries {
 		fields := entry.fields("scenario", "variant", "duration", "seed", "workers", "worker", "publish",
-			"load", "database", "uri-env", "mongodb", "concurrency", "known", "ignore")
+			"load", "database", "uri-env", "mongodb", "concurrency", "known", "ignore",
+			"url-env", "mock", "allow", "idempotency-header", "step-down")
 		runs = append(runs, parseEntry(entry, fields, r.parse.Chaos))
 	}
 	return []step{func(ctx context.Context) error { return r.runChaos(ctx, runs) }}
@@ -261,7 +262,8 @@ func (r reader) chaos(entries []value) []step {
 func (r reader) tables(entries []value) (steps []step) {
 	for i, entry := range entries {
 		fields := entry.fields("mongodb", "variant", "worker", "publish", "workers", "database", "uri-env",
-			"concurrency", "single-faults", "only", "publisher", "queue", "parallel", "known", "ignore")
+			"concurrency", "single-faults", "only", "publisher", "queue", "parallel", "known", "ignore",
+			"url-env", "mock", "allow", "idempotency-header")
 		table := parseEntry(entry, fields, r.parse.Table)
 		steps = append(steps, func(ctx context.Context) error { return r.runTable(ctx, table, i+1) })
 	}

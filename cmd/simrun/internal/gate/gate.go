@@ -108,7 +108,7 @@ func (g *Gate) runStages(ctx context.Context, out io.Writer) (err error) {
 func printStage(out io.Writer, name string, results []reports.Result, took time.Duration) {
 	var text strings.Builder
 	describeStage(&text, name, results, took)
-	fmt.Fprint(out, inert.Text(text.String()))
+	fmt.Fprint(out, inert.Text(redact.Known(text.String())))
 }
 
 func describeStage(out io.Writer, name string, results []reports.Result, took time.Duration) {

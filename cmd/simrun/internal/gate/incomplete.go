@@ -12,7 +12,7 @@ import (
 func strictness(results []reports.Result) reports.Result {
 	var names []string
 	for _, r := range results {
-		if r.Skipped != "" && !r.Fails() {
+		if r.Skipped != "" && !r.Fails() && !r.IsExcused {
 			names = append(names, r.Name)
 		}
 	}

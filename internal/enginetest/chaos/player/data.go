@@ -1,7 +1,7 @@
 package player
 
-// The service's own data: the collections outside its queue that a process of the run has written.
-// A bench lists them after each trial, and undoes the trial's writes before the next.
+// The service's data: the collections of the run's databases, and its calls to outside services. A
+// bench lists them after each trial, and undoes the trial's writes before the next.
 
 import (
 	"bytes"
@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -21,50 +19,40 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// Data is what a trial has left in the service's own collections.
+// Data is what a trial has left in the service's collections, and at its providers.
 type Data struct {
 	outcome.Listing
-	// Collections names those that are listed. Unlisted names the others: they are in another
-	// database, or too large.
-	Collections, Unlisted []string
+	// Sources names the collections and calls that are listed. Unlisted names the others: a
+	// collection that is too large, and a call that the workers also make without a job.
+	Sources, Unlisted []string
+	// Due says how far a date lies in the future, by its collection and field. An expiry is left
+	// out.
+	Due map[string]time.Duration
 }
 
 // documents has those of one collection, by their encoded _id.
 type documents map[string]bson.Raw
 
-// baseline has each own collection as it was before the first trial. One that cannot be listed is
-// nil.
-type baseline struct {
-	mu          sync.Mutex
-	collections map[string]documents
-}
-
-// noteOwnWrites adds the collections that a command writes to the baseline. isOwn says that the
-// command is the service's, and not its queue's.
-func (r *run) noteOwnWrites(body bson.D) (isOwn bool, err error) {
+// noteWrites remembers who writes a command's collections. isOwn says that the command is the
+// service's, and not its queue's.
+func (l *incarnation) noteWrites(body bson.D) (isOwn bool) {
+	r := l.run
 	if isStep(body) || r.options.Service == nil {
-		return false, nil
+		return false
 	}
 	if !isDataCommand(body) {
-		return body[0].Key == commitCommand, nil
+		return body[0].Key == commitCommand
 	}
+	collection := state.Safe(r.record.collectionOf(body))
+	r.record.mu.Lock()
+	defer r.record.mu.Unlock()
 	if isMarker(body) {
-		return true, nil
+		r.record.markers[collection] = true
 	}
-	collections := []string{r.record.collectionOf(body)}
-	for _, namespace := range bulkNamespaces(body) {
-		database, collection, _ := strings.Cut(namespace, ".")
-		collections = append(collections, r.record.qualified(database, collection))
-	}
-	collections = slices.DeleteFunc(collections, func(collection string) bool { return !r.isOwn(collection) })
 	if slices.Contains(writeCommands, body[0].Key) {
-		for _, collection := range collections {
-			if err := r.beforeOwnWrite(collection); err != nil {
-				return false, err
-			}
-		}
+		r.record.written[collection] = r.record.written[collection] || l.name == publisher
 	}
-	return len(collections) > 0, nil
+	return !r.record.isOfQueue(collection) && !r.options.Service.Ignored.Has(collection)
 }
 
 // isMarker reports whether a command writes a marker of package enginemongo. A marker counts the
@@ -74,63 +62,62 @@ func isMarker(body bson.D) bool {
 	return inTransaction(body) && does["creates"] && does["set:deliveries"] && does["set:expiresAt"]
 }
 
-// beforeOwnWrite adds a collection to the baseline before the first write to it.
-func (r *run) beforeOwnWrite(collection string) error {
-	r.baseline.mu.Lock()
-	defer r.baseline.mu.Unlock()
-	if _, ok := r.baseline.collections[collection]; ok {
-		return nil
-	}
-	return r.addToBaseline(collection)
+// isCompared is false for what the user ignores, and for what the invariants judge.
+func (r *run) isCompared(source string) bool {
+	r.record.mu.Lock()
+	defer r.record.mu.Unlock()
+	ofProtocol := r.record.foreign == "" && r.record.isOfProtocol(source)
+	return !ofProtocol && !r.record.markers[source] && !r.options.Service.Ignored.Has(source)
 }
 
-// addToBaseline needs the baseline's lock. A random run only names its collections.
-func (r *run) addToBaseline(collection string) (err error) {
-	if r.baseline.collections == nil {
-		r.baseline.collections = map[string]documents{}
+// isUndone reports whether a collection is reset between trials. One in which idle workers keep
+// their leases is not, unless it has the publisher's jobs too, whose IDs may be fixed.
+func (r *run) isUndone(source string) bool {
+	isCompared := r.isCompared(source)
+	r.record.mu.Lock()
+	defer r.record.mu.Unlock()
+	queue := r.record.queue
+	if queue == nil {
+		return isCompared
 	}
-	r.baseline.collections[collection] = nil
-	if r.trial.Load() != nil && !isElsewhere(collection) {
-		r.baseline.collections[collection], err = r.database.list(r.context, collection)
-	}
-	return err
+	return r.record.written[source] || (isCompared && !slices.Contains(queue.restless, source))
 }
 
-// renewBaseline makes what the workers have written at their start a part of the baseline.
-func (r *run) renewBaseline() error {
-	r.baseline.mu.Lock()
-	defer r.baseline.mu.Unlock()
-	for collection := range r.baseline.collections {
-		if err := r.addToBaseline(collection); err != nil {
+// isPublished reports whether the publisher has written a collection.
+func (r *record) isPublished(collection string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.written[collection]
+}
+
+// writtenSources names the compared collections that a process has written, and the calls.
+func (r *run) writtenSources() []string {
+	r.record.mu.Lock()
+	sources := slices.Sorted(maps.Keys(r.record.written))
+	r.record.mu.Unlock()
+	return slices.DeleteFunc(sources, func(source string) bool { return !r.isCompared(source) })
+}
+
+// takeBaseline keeps what the workers have written at their start.
+func (r *run) takeBaseline() error {
+	names, err := r.database.allCollections(r.context)
+	if err != nil {
+		return err
+	}
+	r.baseline = map[string]documents{}
+	for _, name := range names {
+		r.baseline[name], err = r.database.list(r.context, name)
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// ownBaseline returns the baseline without the collections that have turned out to be the queue's.
-func (r *run) ownBaseline() map[string]documents {
-	r.baseline.mu.Lock()
-	own := maps.Clone(r.baseline.collections)
-	r.baseline.mu.Unlock()
-	maps.DeleteFunc(own, func(collection string, _ documents) bool { return !r.isOwn(collection) })
-	return own
-}
-
-// isOwn reports whether a collection is compared.
-func (r *run) isOwn(collection string) bool {
-	if s := r.options.Service; s == nil || s.Ignored.Has(state.Safe(collection)) {
-		return false
-	}
-	r.record.mu.Lock()
-	defer r.record.mu.Unlock()
-	return !r.record.isOfQueue(collection)
-}
-
 // list returns nil for a collection with more than state.MaxRecords documents.
 func (d *database) list(ctx context.Context, collection string) (documents, error) {
 	var all []bson.Raw
-	cursor, err := d.Collection(collection).Find(ctx, bson.D{}, options.Find().SetLimit(state.MaxRecords+1))
+	cursor, err := d.collection(collection).Find(ctx, bson.D{}, options.Find().SetLimit(state.MaxRecords+1))
 	if err == nil {
 		err = cursor.All(ctx, &all)
 	}
@@ -148,148 +135,104 @@ func (d *database) list(ctx context.Context, collection string) (documents, erro
 	return listed, nil
 }
 
-// listData lists the own collections. Its times count from the start of the bench, since that is
+// listData lists all that is compared. Its times count from the start of the bench, since that is
 // when the workers may have written some of the documents.
 func (r *run) listData() (Data, error) {
-	data := Data{Listing: outcome.Listing{Start: r.record.began, Lasted: r.record.now() + publisherSkew}}
-	own := r.ownBaseline()
-	for _, collection := range slices.Sorted(maps.Keys(own)) {
-		if own[collection] == nil {
-			data.Unlisted = append(data.Unlisted, collection)
+	data := Data{Sources: r.writtenSources(), Unlisted: r.record.profile.callsWithoutJob(), Due: map[string]time.Duration{}}
+	data.Listing = outcome.Listing{Start: r.record.began, Lasted: r.record.now() + publisherSkew, Records: r.provider.Effects()}
+	names, err := r.database.allCollections(r.context)
+	if err != nil {
+		return data, err
+	}
+	for _, name := range names {
+		source := state.Safe(name)
+		if !r.isCompared(source) {
 			continue
 		}
-		listed, err := r.database.list(r.context, collection)
+		listed, err := r.database.list(r.context, name)
 		if err != nil {
 			return data, err
 		}
+		r.addExpired(name, listed)
 		if listed == nil {
-			return data, inconclusive(fmt.Errorf("%s: %w", collection, state.ErrTooLarge))
+			data.Unlisted = append(data.Unlisted, source)
 		}
-		data.Collections = append(data.Collections, state.Safe(collection))
 		for _, id := range slices.Sorted(maps.Keys(listed)) {
-			text, err := bson.MarshalExtJSON(listed[id], false, false)
-			if err != nil {
+			if err := data.add(source, listed[id], time.Now().Add(r.skew)); err != nil {
 				return data, err
 			}
-			record := state.New(state.Document, state.Safe(collection))
-			record.Set("", string(text))
-			data.Records = append(data.Records, record)
 		}
 	}
+	data.Sources = slices.DeleteFunc(data.Sources, func(source string) bool { return slices.Contains(data.Unlisted, source) })
+	slices.Sort(data.Sources)
+	data.Sources = slices.Compact(data.Sources)
 	return data, nil
 }
 
-// undoWrites brings the own collections back to the baseline. It touches only the documents that
-// differ.
+func (d *Data) add(source string, stored bson.Raw, now time.Time) error {
+	text, err := bson.MarshalExtJSON(stored, false, false)
+	if err != nil {
+		return err
+	}
+	record := state.New(state.Document, source)
+	record.Set("", string(text))
+	d.Records = append(d.Records, record)
+	d.Sources = append(d.Sources, source)
+	fields, err := stored.Elements()
+	for _, field := range fields {
+		if date, ok := field.Value().TimeOK(); ok && date.After(now) && !expiryField.MatchString(field.Key()) {
+			d.Due[source+"."+field.Key()] = date.Sub(now)
+		}
+	}
+	return err
+}
+
+// undoWrites brings the collections back to the baseline, and makes the provider forget its calls.
 func (r *run) undoWrites() error {
-	for collection, before := range r.ownBaseline() {
-		if before == nil {
+	r.provider.Reset()
+	r.expiring.mu.Lock()
+	defer r.expiring.mu.Unlock()
+	clear(r.expiring.byCollection)
+	names, err := r.database.allCollections(r.context)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		before, existed := r.baseline[name]
+		if (existed && before == nil) || !r.isUndone(state.Safe(name)) {
 			continue
 		}
-		now, err := r.database.list(r.context, collection)
-		if err != nil {
+		if err := r.database.restore(r.context, name, before); err != nil {
 			return err
-		}
-		var deletes, replacements []mongo.WriteModel
-		for id, each := range now {
-			if before[id] == nil {
-				deletes = append(deletes, mongo.NewDeleteOneModel().SetFilter(byID(each)))
-			}
-		}
-		for id, each := range before {
-			if !bytes.Equal(now[id], each) {
-				replacements = append(replacements, mongo.NewReplaceOneModel().SetFilter(byID(each)).SetReplacement(each).SetUpsert(true))
-			}
-		}
-		if writes := append(deletes, replacements...); len(writes) > 0 {
-			if _, err := r.database.Collection(collection).BulkWrite(r.context, writes); err != nil {
-				return inconclusive(fmt.Errorf("undo the writes to %s: %w", collection, err))
-			}
 		}
 	}
 	return nil
 }
 
+// restore touches only the documents that differ.
+func (d *database) restore(ctx context.Context, collection string, before documents) error {
+	now, err := d.list(ctx, collection)
+	if err != nil {
+		return err
+	}
+	var writes []mongo.WriteModel
+	for id, each := range now {
+		if before[id] == nil {
+			writes = append(writes, mongo.NewDeleteOneModel().SetFilter(byID(each)))
+		}
+	}
+	for id, each := range before {
+		if !bytes.Equal(now[id], each) {
+			writes = append(writes, mongo.NewReplaceOneModel().SetFilter(byID(each)).SetReplacement(each).SetUpsert(true))
+		}
+	}
+	if len(writes) == 0 {
+		return nil
+	}
+	if _, err := d.collection(collection).BulkWrite(ctx, writes); err != nil {
+		return inconclusive(fmt.Errorf("undo the writes to %s: %w", collection, err))
+	}
+	return nil
+}
+
 func byID(d bson.Raw) bson.D { return bson.D{{Key: "_id", Value: d.Lookup("_id")}} }
-
-// awaitData waits until the service has stopped writing, and reports whether that happened in time.
-// The protocol's deliveries have settled by then, so only a stale handler can still write. A
-// foreign queue does not show its pending jobs, so the wait outlasts its lease, and goes on while
-// the data lacks something.
-func (r *run) awaitData(trial *Trial, since time.Duration) (settled bool, err error) {
-	if !r.record.isForeign() {
-		if len(r.ownBaseline()) > 0 {
-			_, err = r.awaitQuiet(r.lease()/4, 2*r.lease())
-		}
-		return true, err
-	}
-	deadline := time.Now().Add(r.recoveryLimit() + time.Duration(trial.Events)*time.Second)
-	for {
-		isQuiet, err := r.awaitQuiet(r.lease()*3/2, time.Until(deadline))
-		if err != nil || !isQuiet {
-			return false, err
-		}
-		last := r.record.lastActivity()
-		patience := r.recoveryLimit()
-		isComplete := last > since
-		if trial.IsComplete != nil {
-			data, err := r.listData()
-			if err != nil {
-				return false, err
-			}
-			isComplete = trial.IsComplete(data)
-		}
-		if isComplete || (trial.Name == leaseProbe && r.record.takeoverTime() > 0) {
-			return true, nil
-		}
-		if trial.IsComplete != nil && trial.Name != leaseProbe {
-			patience -= settleTime - missingTime
-		}
-		resumed, err := r.wait(patience, func() bool { return r.record.lastActivity() > last })
-		if err != nil || !resumed {
-			return trial.IsComplete != nil, err // the comparison says what is missing
-		}
-	}
-}
-
-// missingTime is how long, beyond ten leases, missing data may take to arrive. A queue may have
-// other leases than that of a job, such as a leader's.
-const missingTime = 10 * time.Second
-
-// awaitQuiet waits for a span without an own write, a handler, a fault or a starting worker. The
-// workers make no progress in a stall, so stalls lengthen the span, up to a limit.
-func (r *run) awaitQuiet(span, timeout time.Duration) (inTime bool, err error) {
-	const maxFactor = 5
-	since, stalledBefore := r.record.now(), r.stalled.Load()
-	return r.wait(timeout+maxFactor*span, func() bool {
-		last := max(r.record.lastActivity(), r.record.lastFault())
-		if r.activeFaults.Load() > 0 || r.unreadyWorker(true) != nil {
-			last = r.record.now()
-		}
-		if last > since {
-			since = last
-			stalledBefore = r.stalled.Load()
-		}
-		stalls := time.Duration(r.stalled.Load() - stalledBefore)
-		return r.record.now()-since >= min(span+stalls, maxFactor*span)
-	})
-}
-
-// noteActivity records an own write of a worker, or a call of its handler.
-func (r *record) noteActivity() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.activeAt = r.now()
-}
-
-func (r *record) lastActivity() time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.activeAt
-}
-
-func (r *record) lastFault() time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.injectedAt
-}

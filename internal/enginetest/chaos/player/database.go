@@ -28,6 +28,8 @@ type database struct {
 	uri *connstring.ConnString
 	tls *tls.Config
 	set string // replica set name; empty behind mongos
+
+	others otherDatabases
 }
 
 // ErrDatabase is wrapped by errors about a MongoDB that cannot serve a run.
@@ -64,6 +66,7 @@ func connect(ctx context.Context, uri, name string) (*database, error) {
 		return nil, fmt.Errorf("%w: %w", ErrDatabase, err)
 	}
 	d := &database{Database: client.Database(name), uri: parsed, tls: settings.TLSConfig}
+	d.others.actual = map[string]string{}
 	hello, err := d.hello(ctx)
 	d.set = document.Text(hello, "setName")
 	if err == nil && d.set == "" && document.Text(hello, "msg") != "isdbgrid" {
@@ -73,29 +76,6 @@ func connect(ctx context.Context, uri, name string) (*database, error) {
 		return nil, errors.Join(fmt.Errorf("%w: %w", ErrDatabase, err), client.Disconnect(ctx))
 	}
 	return d, nil
-}
-
-// refuseUsed rejects a database that holds an earlier run's documents, whose pending work is
-// unknown.
-func (d *database) refuseUsed(ctx context.Context) error {
-	used, err := d.ListCollectionNames(ctx, bson.D{{Key: "name", Value: bson.D{{Key: "$regex", Value: `\.(events|subscriptions)$`}}}})
-	if hasCode(err, codeUnauthorized) {
-		return fmt.Errorf("%w: not authorized on %s; use --database to name a database on which "+
-			"the user has the role readWrite", ErrDatabase, d.Name())
-	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrDatabase, err)
-	}
-	for _, name := range used {
-		switch err := d.Collection(name).FindOne(ctx, bson.D{}).Err(); {
-		case err == nil:
-			return fmt.Errorf("%w: %s already has documents in %s; a run needs an unused database, so drop it first",
-				ErrDatabase, d.Name(), name)
-		case !errors.Is(err, mongo.ErrNoDocuments):
-			return fmt.Errorf("%w: %w", ErrDatabase, err)
-		}
-	}
-	return nil
 }
 
 func (d *database) hello(ctx context.Context) (hello bson.D, err error) {
@@ -177,17 +157,26 @@ func isServerOnlyOption(setting string) bool {
 	return false
 }
 
-// drop removes the database, or all its collections if the user only has the role readWrite.
+// drop removes the run's databases.
 func (d *database) drop(ctx context.Context) error {
 	if err := d.awaitPrimary(ctx); err != nil {
 		return err
 	}
-	if err := d.Drop(ctx); !hasCode(err, codeUnauthorized) {
+	err := dropDatabase(ctx, d.Database)
+	for _, actual := range d.writable() {
+		err = cmp.Or(err, dropDatabase(ctx, d.Client().Database(actual)))
+	}
+	return err
+}
+
+// dropDatabase drops all collections instead if the user only has the role readWrite.
+func dropDatabase(ctx context.Context, db *mongo.Database) error {
+	if err := db.Drop(ctx); !hasCode(err, codeUnauthorized) {
 		return err
 	}
-	names, err := d.ListCollectionNames(ctx, bson.D{})
+	names, err := db.ListCollectionNames(ctx, bson.D{})
 	for _, name := range names {
-		err = cmp.Or(err, d.Collection(name).Drop(ctx))
+		err = cmp.Or(err, db.Collection(name).Drop(ctx))
 	}
 	return err
 }

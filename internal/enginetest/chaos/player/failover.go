@@ -105,8 +105,20 @@ func (d *database) awaitPrimary(ctx context.Context) error {
 	return fmt.Errorf("no primary was elected: %w", ctx.Err())
 }
 
-// whyNoStepDown is empty unless a step-down is known to be impossible.
-func (d *database) whyNoStepDown(ctx context.Context) string {
+// whyNoStepDown is empty if the run may make the primary step down. That interrupts every client of
+// the server, so one with other data needs the user's word.
+func (r *run) whyNoStepDown() string {
+	if why := r.database.whyCannotStepDown(r.context); why != "" || r.options.StepDown {
+		return why
+	}
+	if why := r.database.whyShared(r.context); why != "" {
+		return why + ", and a step-down would interrupt its users; --step-down allows it"
+	}
+	return ""
+}
+
+// whyCannotStepDown is empty unless a step-down is known to be impossible.
+func (d *database) whyCannotStepDown(ctx context.Context) string {
 	if d.isRouter() {
 		return "mongos cannot make a primary step down"
 	}

@@ -35,19 +35,20 @@ func (r *record) named(l *incarnation, body bson.D) bson.D {
 	case verb == commitCommand:
 		return name(verb)
 	case verb == "getMore": // a queue may wait on a change stream, and never poll
-		l.notePoll(verb, collection, r.now())
+		l.notePoll(poll{collection: state.Safe(collection)}, r.now())
 		return body
 	case protocol.IsOperatorStep(command.Point) || !isDataCommand(body):
 		return body
 	}
-	l.notePoll(verb, collection, r.now())
+	kind := r.profile.names.distinct(kindOfCommand(verb, collection, command), command)
+	l.notePoll(poll{kind, state.Safe(collection)}, r.now())
 	point := recognize(command)
 	if point == protocol.SubscriptionFind && !l.namesSteps {
 		r.addPrefix(command.Collection)
 	}
 	switch ofProtocol := r.isOfProtocol(command.Collection); {
 	case r.foreign != "" || !ofProtocol:
-		return name(kindOfCommand(verb, collection, command))
+		return name(kind)
 	case l.namesSteps: // the application reads the engine's collections
 	case point != "":
 		return name(string(point))
@@ -70,8 +71,6 @@ func (r *record) qualified(database, collection string) string {
 	}
 	return collection
 }
-
-func isElsewhere(collection string) bool { return strings.Contains(collection, "/") }
 
 // addPrefix notes that the protocol's collections have the prefix of this one. The caller holds the
 // lock.

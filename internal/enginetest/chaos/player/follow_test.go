@@ -52,3 +52,19 @@ func TestRepliesCountDocumentsOfAnyWidthAndCommand(t *testing.T) {
 		t.Error("a write with a number of 32 bits is not retryable")
 	}
 }
+
+func TestTwoUpdatesOfOneFieldHaveTwoNames(t *testing.T) {
+	r, l := newRecord(), &incarnation{process: &process{}}
+	for _, c := range []struct{ update, want string }{
+		{`{"$setOnInsert": {"cents": 0}}`, "update orders (cents)"},
+		{`{"$inc": {"cents": 1}}`, "update orders (cents) [$inc]"},
+		{`{"$setOnInsert": {"cents": 5}}`, "update orders (cents)"},
+		{`{"$set": {"status": "running"}}`, "update orders (status)"},
+		{`{"$set": {"status": "paid"}}`, "update orders (status) [status=paid]"},
+	} {
+		body := r.named(l, parseCommand(t, `{"update": "orders", "updates": [{"u": `+c.update+`}]}`))
+		if got := document.Text(body, "comment"); got != c.want {
+			t.Errorf("%s: want %q, got %q", c.update, c.want, got)
+		}
+	}
+}

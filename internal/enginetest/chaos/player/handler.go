@@ -23,6 +23,9 @@ const HandlerVariable = "FENCEPOST_HANDLER_URL"
 // handlerPath follows the address of an incarnation's reports.
 const handlerPath = "/handler"
 
+// handlerCall names the call in a trace.
+const handlerCall = "POST " + HandlerVariable
+
 // postedEvent is what a handler posts. Both Pulse's event and engine.Event encode to it, since
 // field names are matched without regard to case.
 type postedEvent struct {
@@ -126,17 +129,29 @@ func (r *run) handle(ctx context.Context, l *incarnation, event postedEvent) err
 		return errHungUp
 	}
 	var problem error
-	effect := &journal.Effect{Name: "charge", Key: event.ID, Number: event.Attempt}
-	switch {
-	case do.fails:
-		sleep(ctx, do.hold)
+	step := &Step{Kind: Call, Name: handlerCall, Writes: true}
+	result := l.inExperiment(ctx, step, func() effect {
+		charge := &journal.Effect{Name: "charge", Key: event.ID, Number: event.Attempt}
+		step.Changes = !do.fails
+		l.trace(*step)
+		switch {
+		case do.fails:
+			sleep(ctx, do.hold)
+			return refused
+		case !r.recordStep(l, task, journal.EffectPerformed, protocol.Effect, charge):
+			return lost
+		case do.untilLost:
+			r.awaitLostAttempt(ctx)
+		default:
+			sleep(ctx, do.hold+time.Duration(do.leases)*r.lease())
+		}
+		return answered
+	})
+	switch result {
+	case refused:
 		problem = scenarios.ErrDeclined
-	case !r.recordStep(l, task, journal.EffectPerformed, protocol.Effect, effect):
+	case lost:
 		problem = errEffectLost
-	case do.untilLost:
-		r.awaitLostAttempt(ctx)
-	default:
-		sleep(ctx, do.hold+time.Duration(do.leases)*r.lease())
 	}
 	if ctx.Err() != nil {
 		problem = errHungUp

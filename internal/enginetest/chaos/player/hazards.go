@@ -76,9 +76,9 @@ const expiryTime = 3 * time.Second
 // retention. Then it restarts the workers, which must not repeat the work.
 func (r *run) expireHistory() (deleted int64, err error) {
 	sleep(r.context, expiryTime)
-	names, err := r.database.ListCollectionNames(r.context, bson.D{})
+	names, err := r.database.allCollections(r.context)
 	if err != nil {
-		return 0, inconclusive(err)
+		return 0, err
 	}
 	for _, name := range names {
 		r.record.mu.Lock()
@@ -138,7 +138,7 @@ func (r *run) deleteExpired(name string) (deleted int64, err error) {
 		Seconds *int64 `bson:"expireAfterSeconds"`
 		Partial bson.D `bson:"partialFilterExpression"`
 	}
-	collection := r.database.Collection(name)
+	collection := r.database.collection(name)
 	cursor, err := collection.Indexes().List(r.context)
 	if err != nil {
 		return 0, err

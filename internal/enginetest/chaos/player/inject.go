@@ -187,12 +187,30 @@ func (l *incarnation) inject(fault faults.Fault, task int, hangUp func()) effect
 }
 
 func (r *record) recordFault(l *incarnation, task int, fault *journal.Fault) {
+	l.noteFault(fmt.Sprintf("%s %s %s", fault.Kind, fault.Position, fault.Point))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.injected = append(r.injected, fault.Fault)
-	r.injectedAt = r.now()
-	r.interrupted = l.lastQueueWrite
 	r.add(journal.Event{Kind: journal.FaultStruck, Process: l.index, Task: task, Data: fault})
+}
+
+// recordHold records the stall of a handler, and of its worker's writes to the queue.
+func (l *incarnation) recordHold(point string) {
+	fault := faults.Fault{Kind: faults.Stall, Process: l.name, Point: point, Position: faults.After, Occurrence: 1}
+	l.run.record.recordFault(l, 0, &journal.Fault{Fault: fault})
+	l.remark("is held, and so are its writes to the queue")
+}
+
+// noteFault adds a fault to the trace, and remembers the first worker that has had one.
+func (l *incarnation) noteFault(text string) {
+	l.trace(Step{Kind: Injection, Name: text})
+	r := l.run.record
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.injectedAt = r.now()
+	if r.victim == nil && l.name != publisher {
+		r.victim = l.process
+	}
 }
 
 // stall holds a command for the fault's span. A stall without a span lasts until the lease that it

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os/exec"
 	"strings"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/backend/child"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/provider"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
@@ -41,10 +43,11 @@ type process struct {
 // incarnation is one operating-system process of a supervised program.
 type incarnation struct {
 	*process
-	number  int // from 1
-	command *exec.Cmd
-	proxy   net.Listener
-	exited  chan struct{} // closed after it exits
+	number   int // from 1
+	command  *exec.Cmd
+	proxy    net.Listener
+	endpoint *provider.Endpoint // nil for the reference worker
+	exited   chan struct{}      // closed after it exits
 
 	killGroup  func()
 	goroutines atomic.Int64 // as last reported
@@ -58,7 +61,6 @@ type incarnation struct {
 	namesSteps     bool            // a command of it has named its step in the comment
 	subscribeIndex int             // record entry reserved after its last subscription reply
 	setupEvents    []journal.Event // EngineOpened and Subscribed, repeated in each round
-	lastQueueWrite string
 	polls          map[poll]repetition
 	closed         bool // it has reported that its engine closed
 }
@@ -122,12 +124,21 @@ func (p *process) spawn(ctx context.Context, number int) (*incarnation, error) {
 	}
 	l := &incarnation{process: p, number: number, proxy: listener, exited: make(chan struct{})}
 	l.command = p.launch(l)
-	l.command.Stderr = &l.stderr
+	l.command.Stdout = l.output()
+	l.command.Stderr = io.MultiWriter(&l.stderr, l.output())
 	l.command.WaitDelay = time.Second // for children that outlive it
 	p.run.record.emit(journal.ProcessStarted, p.index, &journal.Life{Number: number})
+	if p.name != publisher {
+		l.remark("starts")
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l.killGroup, err = child.StartGroup(l.command); err != nil {
+	if p.opaque {
+		err = l.startProgram()
+	} else {
+		l.killGroup, err = child.StartGroup(l.command)
+	}
+	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
 	p.running = l
@@ -142,6 +153,9 @@ func (p *process) spawn(ctx context.Context, number int) (*incarnation, error) {
 func (l *incarnation) handleExit(exitErr error) (restart bool, pause time.Duration) {
 	l.reapChildren()
 	_ = l.proxy.Close()
+	if l.endpoint != nil {
+		l.endpoint.Close()
+	}
 	l.mu.Lock()
 	l.dead, l.running = true, nil
 	killed, stopping := l.killed, l.stopping
@@ -161,6 +175,7 @@ func (l *incarnation) handleExit(exitErr error) (restart bool, pause time.Durati
 			killed += ": " + exitErr.Error()
 		}
 	}
+	l.remark("exits: " + killed)
 	l.run.record.emit(journal.ProcessDied, l.index, &journal.End{Reason: killed})
 	return restart, pause
 }

@@ -9,6 +9,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
@@ -68,11 +69,12 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 	if err != nil {
 		return false
 	}
-	isOwn, err := k.run.noteOwnWrites(body)
+	request, body, err = k.run.database.confine(k.run.context, request, body)
 	if err != nil {
 		k.run.fail(err)
 		return false
 	}
+	isOwn := k.noteWrites(body)
 	if request.OneWay() {
 		return k.ensureConnected() && k.send(request)
 	}
@@ -114,7 +116,8 @@ func (k *proxyConn) forwardTracked(request wire.Frame, body bson.D, isOwn bool) 
 	var replyBody bson.D
 	var err error
 	k.writing.Store(c.writes)
-	result := k.withFaults(c.point, c.task, func() (effective bool) {
+	step := k.run.record.commandStep(c.point, body)
+	send := func() (effective bool) {
 		sent := time.Now()
 		if reply, replyBody = k.exchange(request); replyBody != nil {
 			k.run.record.applied(c, replyBody)
@@ -123,22 +126,21 @@ func (k *proxyConn) forwardTracked(request wire.Frame, body bson.D, isOwn bool) 
 			k.run.recordStall(took)
 		}
 		effective = k.run.record.hasEffect(c)
-		writes := c.writes || c.point == commitCommand
-		if isOwn && writes && effective {
-			k.run.record.noteActivity()
-		} else if writes && effective {
-			k.run.record.noteQueueWrite(k.incarnation, c.point)
-		}
+		step.complete(replyBody)
+		k.noteCommand(step, isOwn)
 		k.run.record.noteVisit(k.incarnation, visit{
-			point: c.point, command: true, effective: effective, writes: writes, own: isOwn,
+			point: c.point, command: true, effective: effective, writes: step.Writes, own: isOwn,
 			inTransaction: c.writes && inTransaction(body),
 		})
 		return effective
-	}, func() { _ = k.client.Close() })
+	}
+	result := k.inExperiment(k.run.context, step, func() effect {
+		return k.withFaults(c.point, c.task, send, func() { _ = k.client.Close() })
+	})
 	k.writing.Store(false)
 	if isOwn {
 		_, problem := answerOf(c.point, replyBody)
-		k.run.record.noteOwnCommand(c.point, problem != "")
+		k.run.record.noteOwnCommand(c.point, problem != "" || result == refused)
 	}
 	if refusal := refusals[result]; refusal != nil {
 		if reply, err = request.Reply(refusal); err != nil {
@@ -155,6 +157,29 @@ func (k *proxyConn) forwardTracked(request wire.Frame, body bson.D, isOwn bool) 
 	}
 	k.run.record.returned(c, replyBody)
 	return k.answer(reply) && !isNotPrimary(replyBody)
+}
+
+// noteCommand adds a command that has run to the trace, unless it is a poll that has found nothing.
+// One that has moved a job on keeps the trial from ending.
+func (l *incarnation) noteCommand(step *Step, isOwn bool) {
+	r := l.run
+	if r.trial.Load() == nil {
+		return
+	}
+	life := r.life()
+	isBackground := r.record.noteChange(l, step)
+	if r.options.Service.Ignored.Has(step.Collection) && !slices.Contains(life.Queue, step.Collection) && !r.record.isPublished(step.Collection) {
+		return
+	}
+	isLeftOut := slices.Contains(life.LeftOut, step.Collection)
+	if step.Changes && l.name != publisher && !isBackground && !isLeftOut && (isOwn || r.record.isForeign()) {
+		r.record.noteActivity()
+	}
+	isIdle := life.background[step.Name] || (!step.Changes && (life.polls[step.Name] || isLeftOut))
+	isOurSetup := l.name == publisher && !l.opaque && step.Name != string(protocol.Publish)
+	if step.Name != "" && !isIdle && !isOurSetup {
+		l.trace(*step)
+	}
 }
 
 // refusals has the replies to commands that a fault fails without running them.

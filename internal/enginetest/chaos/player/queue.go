@@ -1,8 +1,7 @@
 package player
 
 // A worker that does not follow the protocol is foreign. All that a run knows of its queue comes
-// from watching it: the collections that an idle worker polls are the queue's, and the others are
-// the service's own.
+// from watching it: first what an idle worker polls and changes, and then the life of a job.
 
 import (
 	"fmt"
@@ -18,11 +17,14 @@ import (
 type Queue struct {
 	// Foreign says why the workers do not follow the protocol.
 	Foreign string
-	// Collections has the names of the queue's collections, or patterns for them.
-	Collections []string
 
+	named []string // the user's patterns for its collections
 	polls []poll
-	lease atomic.Int64
+	// background has the writes with which idle workers change something, such as a leader's lease.
+	// restless has their collections.
+	background map[string]bool
+	restless   []string
+	lease      atomic.Int64
 }
 
 // SetLease sets the time that the queue takes to hand a dead worker's job to another.
@@ -31,60 +33,132 @@ func (q *Queue) SetLease(lease time.Duration) { q.lease.Store(int64(lease)) }
 // Lease returns that time. It is an assumption until SetLease is called.
 func (q *Queue) Lease() time.Duration { return time.Duration(q.lease.Load()) }
 
-// poll is a command that a worker may send again and again.
-type poll struct{ verb, collection string }
+// poll is a command that a worker may send again and again. The wait on a change stream has no
+// name.
+type poll struct{ name, collection string }
 
-// repetition says how often, and from when to when, a command was sent.
+// repetition says how often, and from when to when, a command was sent, and how often it has
+// changed something.
 type repetition struct {
-	count       int
-	first, last time.Duration
+	count, changes int
+	first, last    time.Duration
 }
 
 // notePoll counts a command. The caller holds the record's lock.
-func (l *incarnation) notePoll(verb, collection string, now time.Duration) {
+func (l *incarnation) notePoll(command poll, now time.Duration) {
 	if l.polls == nil {
 		l.polls = map[poll]repetition{}
 	}
-	seen, ok := l.polls[poll{verb, collection}]
+	seen, ok := l.polls[command]
 	if !ok {
 		seen.first = now
 	}
 	seen.count++
 	seen.last = now
-	l.polls[poll{verb, collection}] = seen
+	l.polls[command] = seen
+}
+
+// noteChange counts the effect of a command, and reports whether idle workers have it too.
+func (r *record) noteChange(l *incarnation, step *Step) (isBackground bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	command := poll{step.Name, step.Collection}
+	if seen, ok := l.polls[command]; ok && step.Changes {
+		seen.changes++
+		l.polls[command] = seen
+	}
+	isBackground = r.queue != nil && r.queue.background[step.Name]
+	if step.Changes && !isBackground {
+		r.noteQueueChange(step.Collection)
+	}
+	return isBackground
+}
+
+// awaitRoutine waits until the workers of a known queue send only its polls. One may poll for its
+// first topic while it still subscribes to the next.
+func (r *run) awaitRoutine() error {
+	_, err := r.wait(pollingTime, func() bool {
+		var running []*incarnation
+		for _, p := range r.workers() {
+			running = append(running, p.alive(0))
+		}
+		r.record.mu.Lock()
+		defer r.record.mu.Unlock()
+		return !slices.ContainsFunc(running, func(l *incarnation) bool { return l == nil || r.record.isStarting(l) })
+	})
+	return err
+}
+
+// isStarting needs the lock.
+func (r *record) isStarting(l *incarnation) bool {
+	for command, seen := range l.polls {
+		if !slices.Contains(r.queue.polls, command) && r.now()-seen.last < 2*minQuiet {
+			return true
+		}
+	}
+	return false
 }
 
 // A worker is idle once it has sent no new command for pollingTime. A command that it has sent
-// minPolls times, over half of that time, is a poll.
+// minPolls times, over half of that time, is a poll. shortPollingTime is enough for a worker that
+// has changed nothing, and whose own publisher suggests a foreign queue: one that renews a lease
+// has written it at its start.
 const (
-	minPolls    = 3
-	pollingTime = 5 * time.Second
+	minPolls         = 3
+	pollingTime      = 5 * time.Second
+	shortPollingTime = time.Second
 )
 
-// idlePolls returns the polls of the workers, each with its interval. It returns none while a
-// worker still starts, migrates or warms up.
-func (r *run) idlePolls() map[poll]time.Duration {
+// idlePolls returns the polls of the workers, and the writes that keep changing something. It
+// returns none while a worker still starts, migrates or warms up.
+func (r *run) idlePolls() map[poll]repetition {
 	var running []*incarnation
 	for _, p := range r.workers() {
 		running = append(running, p.alive(0))
 	}
 	r.record.mu.Lock()
 	defer r.record.mu.Unlock()
-	intervals := map[poll]time.Duration{}
+	window := pollingTime
+	if s := r.options.Service; s != nil && s.Publisher != "" && !slices.ContainsFunc(running, hasChanged) {
+		window = shortPollingTime
+	}
+	polls := map[poll]repetition{}
 	for _, l := range running {
 		if l == nil || len(l.polls) == 0 {
 			return nil
 		}
 		for command, seen := range l.polls {
-			if r.record.now()-seen.first < pollingTime {
+			if r.record.now()-seen.first < window {
 				return nil
 			}
-			if span := seen.last - seen.first; seen.count >= minPolls && span >= pollingTime/2 {
-				intervals[command] = span / time.Duration(seen.count-1)
+			isRepeated := seen.count >= minPolls || seen.changes > 1
+			if isRepeated && seen.last-seen.first >= window/2 && seen.changes >= polls[command].changes {
+				polls[command] = seen
 			}
 		}
 	}
-	return intervals
+	return polls
+}
+
+// hasChanged needs the record's lock.
+func hasChanged(l *incarnation) bool {
+	return l != nil && slices.ContainsFunc(slices.Collect(maps.Values(l.polls)), func(seen repetition) bool { return seen.changes > 0 })
+}
+
+// forgetPolls makes the commands of a job count for nothing, once it is done.
+func (r *run) forgetPolls() {
+	for _, p := range r.workers() {
+		if l := p.alive(0); l != nil {
+			r.record.mu.Lock()
+			for command, seen := range l.polls {
+				seen.changes = min(1, seen.changes)
+				seen.count = 1
+				seen.first = r.record.now()
+				l.polls[command] = seen
+			}
+			r.record.mu.Unlock()
+		}
+	}
 }
 
 // noticeForeignPolls makes the workers foreign if they are idle, and have sent no command of the
@@ -124,10 +198,10 @@ func (r *run) refuseForeign() error {
 
 // learnQueue watches the foreign workers until they are idle.
 func (r *run) learnQueue() error {
-	var intervals map[poll]time.Duration
+	var polls map[poll]repetition
 	inTime, err := r.wait(startTime, func() bool {
-		intervals = r.idlePolls()
-		return len(intervals) > 0
+		polls = r.idlePolls()
+		return len(polls) > 0
 	})
 	if err != nil {
 		return err
@@ -135,19 +209,17 @@ func (r *run) learnQueue() error {
 	if !inTime {
 		return fmt.Errorf("%w: the workers poll no collection", ErrWorker)
 	}
-	queue := &Queue{Foreign: r.record.whyForeign(), polls: slices.Collect(maps.Keys(intervals))}
-	for _, command := range queue.polls {
-		if database, _, ok := strings.Cut(command.collection, "/"); ok {
-			return r.wrongDatabase("your service", database)
+	queue := &Queue{Foreign: r.record.whyForeign(), named: r.options.Service.Queue, background: map[string]bool{}}
+	interval := startTime
+	for command, seen := range polls {
+		queue.polls = append(queue.polls, command)
+		interval = min(interval, (seen.last-seen.first)/time.Duration(seen.count-1))
+		if seen.changes > 1 {
+			queue.background[command.name] = true
+			queue.restless = withOnce(queue.restless, command.collection)
 		}
-		queue.Collections = append(queue.Collections, command.collection)
 	}
-	if given := r.options.Service.Queue; len(given) > 0 {
-		queue.Collections = slices.Clone(given)
-	}
-	slices.Sort(queue.Collections)
-	queue.Collections = slices.Compact(queue.Collections)
-	queue.SetLease(max(assumedLease, slices.Min(slices.Collect(maps.Values(intervals)))))
+	queue.SetLease(max(assumedLease, interval))
 	r.record.setQueue(queue)
 	if r.options.Service.Publisher == "" && r.record.onlyPrefix() == "" {
 		return fmt.Errorf("%w: --publish cannot reach your service's queue: %s; give --publisher COMMAND", ErrWorker, queue.Foreign)
@@ -170,29 +242,21 @@ func (r *record) setQueue(queue *Queue) {
 // isOfQueue reports whether a collection is the queue's, and not the service's own. The caller
 // holds the lock.
 func (r *record) isOfQueue(collection string) bool {
-	matches := func(pattern string) bool {
+	if r.queue == nil {
+		return r.isOfProtocol(collection)
+	}
+	if life := r.profile.life.Load(); life != nil {
+		return slices.Contains(life.Queue, collection) || matchesAny(r.queue.named, collection)
+	}
+	isPolled := slices.ContainsFunc(r.queue.polls, func(command poll) bool { return command.collection == collection })
+	return isPolled || matchesAny(r.queue.named, collection)
+}
+
+func matchesAny(patterns []string, collection string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		matched, _ := path.Match(pattern, collection) // the flag has checked the pattern
 		return matched
-	}
-	return r.isOfProtocol(collection) || (r.queue != nil && slices.ContainsFunc(r.queue.Collections, matches))
-}
-
-// noteQueueWrite follows the writes of a foreign queue. The last one of a worker that a fault has
-// hit has claimed or started its job, so the next of that kind takes the job over.
-func (r *record) noteQueueWrite(l *incarnation, point string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	l.lastQueueWrite = point
-	if point == r.interrupted && r.takeover == 0 {
-		r.takeover = r.now() - r.injectedAt
-	}
-}
-
-// takeoverTime returns how long after the round's fault that write came, or zero.
-func (r *record) takeoverTime() time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.takeover
+	})
 }
 
 // isReady reports whether a worker takes work: it has subscribed to that many topics or, if it is

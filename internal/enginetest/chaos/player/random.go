@@ -46,7 +46,7 @@ func (r *run) faultMix() faultMix {
 	if r.options.Primary != nil {
 		mix = append(mix, primaryMix...)
 	}
-	why := r.database.whyNoStepDown(r.context)
+	why := r.whyNoStepDown()
 	if why == "" {
 		return mix
 	}

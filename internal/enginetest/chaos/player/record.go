@@ -30,6 +30,12 @@ type record struct {
 	callers          map[caller]bool  // that have called the handler's address
 	topics           map[string]bool  // of those calls
 	usesTransactions bool
+	profile          *Profile
+	// written has the collections that a process has written, and the calls. It is true for those
+	// of the publisher.
+	written        map[string]bool
+	changedInQueue []string        // since watchExpiring has last read them
+	markers        map[string]bool // see isMarker
 	// activeAt is the time of the last own write or call of a handler, and injectedAt that of the
 	// last fault.
 	activeAt, injectedAt time.Duration
@@ -48,12 +54,14 @@ type round struct {
 	unknown  map[string]int // commands that no signature fits, by name and collection
 	reason   string         // why it ended
 
-	ownPoints   map[string]bool  // of the commands that workers have sent to their own collections
-	ownFailed   bool             // one of those has failed
-	handled     map[string]int64 // the calls of a foreign worker's handler, by event
-	interrupted string           // see noteQueueWrite
-	takeover    time.Duration
-	failing     failingTopic
+	ownPoints map[string]bool  // of the commands that workers have sent to their own collections
+	ownFailed bool             // one of those has failed
+	handled   map[string]int64 // the calls of a foreign worker's handler, by event
+	failing   failingTopic
+
+	trace       Trace
+	outputLines int
+	victim      *process // of the first fault
 
 	lostAttempt bool // an attempt was recorded as worker_lost
 	// complete, if set, rewrites the events before they become the journal.
@@ -76,6 +84,7 @@ func newRecord() *record {
 		began: now.Add(-time.Duration(now.Nanosecond() % int(time.Millisecond))), tasks: map[string]int{},
 		sent: map[string]*call{}, round: newRound(), feed: newFeed(),
 		topics: map[string]bool{}, callers: map[caller]bool{},
+		profile: &Profile{}, written: map[string]bool{}, markers: map[string]bool{},
 	}
 }
 

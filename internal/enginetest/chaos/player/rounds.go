@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
@@ -52,11 +50,22 @@ type Round struct {
 	// others waiting, if it has.
 	TriedFairness bool
 	Starved       string
-	// Recovery is the time from the last fault to the takeover of its job, or to the last own write
-	// or call of a handler if that is later.
-	Recovery time.Duration
+	// Trace has the steps of a trial.
+	Trace Trace
+	// Absent says why the queue has no window for the trial's fault.
+	Absent string
+	// Takeover is the time from the first fault until another worker had the job, and Recovery the
+	// time until the workers' last write or call. Either is zero if that has not happened.
+	Takeover, Recovery time.Duration
+	// Probed names the worker that had the fault, if it was then offered a job. Idled is how long
+	// it has left that job, or zero if it has taken it.
+	Probed string
+	Idled  time.Duration
+	Probe  Trace // of that job, if the worker has left it
 
-	visits []visit
+	victim  *process
+	watches bool // a worker waits on a change stream
+	visits  []visit
 }
 
 // roundTime is how long a round injects faults. settleTime is how long events may take to settle
@@ -274,9 +283,11 @@ func (r *run) finish(last bool, timeout time.Duration) (*Round, error) {
 		Settled: settled, Events: events, Faults: finished.injected, Slow: time.Duration(r.maxStall.Load()),
 		Lease: r.lease(), Vitals: vitals, Unknown: finished.unknown, visits: finished.visits,
 		Foreign: r.record.isForeign(), TriedFairness: finished.failing.topic != "", Starved: finished.failing.starved,
-		Recovery: max(finished.takeover, r.record.lastActivity()-r.record.lastFault()),
+		Trace: finished.trace, victim: finished.victim,
 	}
-	round.Data.Unlisted = slices.Sorted(maps.Keys(r.ownBaseline()))
+	if r.options.Service != nil {
+		round.Data.Unlisted = r.writtenSources()
+	}
 	if r.options.Service != nil && !round.Foreign {
 		finished.complete = func(events []journal.Event) []journal.Event {
 			round.HandlersVisible = r.record.seesHandlers(finished)

@@ -18,6 +18,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/provider"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim"
@@ -27,9 +28,13 @@ import (
 type Options struct {
 	// URI is the connection string of the replica set.
 	URI string
-	// Database names the database, which must not contain engine events yet. Default: a new one,
+	// Database names the database, which must have no documents. Default: a new one,
 	// dropped afterwards.
 	Database string
+	// StepDown lets the run make the primary step down although the server has other data.
+	StepDown bool
+	// Profile, if set, is shared with the other benches of the service.
+	Profile *Profile
 	// Self is the command that starts a reference worker: a program that calls Work.
 	Self []string
 	// Service, if set, runs instead of the reference worker.
@@ -53,7 +58,10 @@ type run struct {
 	context      context.Context // cancelled when the run ends
 	database     *database
 	record       *record
-	baseline     baseline
+	provider     *provider.Provider   // nil without a service
+	baseline     map[string]documents // see takeBaseline; nil for a collection that is too large
+	expiring     expiring
+	stage        atomic.Pointer[stage] // of the current load; nil before the first
 	faults       faultQueue
 	drops        faultQueue            // of notifications, which have no injection point
 	trial        atomic.Pointer[Trial] // the current one; nil unless the run is a Bench
@@ -83,7 +91,7 @@ func start(ctx context.Context, options Options, workload scenarios.Workload) (r
 	r = &run{options: options, workload: workload, context: ctx, errs: make(chan error, 1)}
 	name := options.Database
 	if name == "" {
-		name = "chaos_" + bson.NewObjectID().Hex() // Atlas's smallest clusters allow 38 bytes
+		name = temporaryPrefix + bson.NewObjectID().Hex() // Atlas's smallest clusters allow 38 bytes
 	}
 	if r.database, err = connect(ctx, options.URI, name); err != nil {
 		return nil, err
@@ -94,6 +102,7 @@ func start(ctx context.Context, options Options, workload scenarios.Workload) (r
 			err = errors.Join(err, client.Disconnect(context.WithoutCancel(ctx)))
 		}
 	}()
+	r.database.others.inPlace = options.Database != ""
 	if err = r.database.refuseUsed(ctx); err != nil {
 		return nil, err
 	}
@@ -107,7 +116,13 @@ func start(ctx context.Context, options Options, workload scenarios.Workload) (r
 	if r.reports, err = r.listen(); err != nil {
 		return nil, err
 	}
+	if options.Service != nil {
+		if r.provider, err = provider.New(&options.Service.Routes); err != nil {
+			return nil, err
+		}
+	}
 	r.record = newRecord()
+	r.record.profile = cmp.Or(options.Profile, r.record.profile)
 	r.record.database = name
 	r.tasks.Go(func() { r.fail(r.follow(stream)) })
 	r.tasks.Go(r.watchStalls)
@@ -348,6 +363,9 @@ func (r *run) release(cancel context.CancelFunc) (err error) {
 		}
 	}
 	err = errors.Join(err, r.database.Client().Disconnect(ctx))
+	if r.provider != nil {
+		err = errors.Join(err, r.provider.Close())
+	}
 	if err != nil && r.options.Warn != nil {
 		r.options.Warn(err.Error())
 		return nil

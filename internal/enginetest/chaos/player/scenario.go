@@ -44,7 +44,7 @@ func Scenario(ctx context.Context, options Options, scenario *scenarios.Scenario
 	}
 	defer func() { err = errors.Join(err, r.release(cancel)) }()
 	if slices.ContainsFunc(plan.Faults, func(f faults.Fault) bool { return hitsPrimary(f.Kind) }) {
-		if why := r.database.whyNoStepDown(ctx); why != "" {
+		if why := r.whyNoStepDown(); why != "" {
 			return nil, fmt.Errorf("%w: %s", ErrInconclusive, why)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/provider"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
@@ -35,7 +36,9 @@ type Service struct {
 	// Publisher is a shell command that publishes the events of one trial and exits, in place of
 	// Events. See EventsVariable.
 	Publisher string
-	// Queue has patterns for the collections of a foreign queue. Default: those that it polls.
+	// Routes says how its outside calls arrive, and who answers them.
+	Routes provider.Routes
+	// Queue has patterns for collections of a foreign queue, beside those in which it polls for jobs.
 	Queue []string
 	// Ignored has the collections and fields that are not compared. It may be nil.
 	Ignored *outcome.Ignored

@@ -62,7 +62,7 @@ func (b *Bench) Scenes() []Trial {
 	scenes := []Trial{{Name: oneEvent}, {Name: "a backlog", Events: backlog, script: script{hold: backlogHold}}}
 	b.run.record.mu.Lock()
 	defer b.run.record.mu.Unlock()
-	if len(b.run.record.callers) == 0 { // no handler follows a script
+	if len(b.run.record.callers) == 0 && len(b.run.life().Starts) == 0 { // no handler follows a script
 		return scenes
 	}
 	return append(scenes,
@@ -75,16 +75,16 @@ func (b *Bench) Scenes() []Trial {
 // get their faults in a backlog instead, since the rows have one event already.
 const oneEvent = "one event"
 
-const leaseProbe = "the lease"
-
-// LeaseProbe returns a trial whose Recovery is the lease of a foreign queue: a crash before the
-// first own write of a round.
-func LeaseProbe(plain *Round) (probe Trial, ok bool) {
-	i := slices.IndexFunc(plain.visits, func(v visit) bool { return v.own && v.writes })
-	if i < 0 {
-		return probe, false
-	}
-	return Trial{Name: leaseProbe, faults: []faults.Fault{crashAt(faults.Before, plain.visits[i].point)}}, true
+// WithCommonSteps returns the first round, with only the injection points that all have reached. A
+// new worker sends some commands that no later trial would see again.
+func WithCommonSteps(rounds []*Round) *Round {
+	common := *rounds[0]
+	common.visits = slices.DeleteFunc(slices.Clone(common.visits), func(v visit) bool {
+		return slices.ContainsFunc(rounds, func(round *Round) bool {
+			return !slices.ContainsFunc(round.visits, func(other visit) bool { return other.point == v.point })
+		})
+	})
+	return &common
 }
 
 // SingleFaults returns the trials for the scenes, given the round of each. A command gets its
@@ -107,6 +107,7 @@ func SingleFaults(scenes []Trial, rounds []*Round) (trials []Trial) {
 				trial.Name = fmt.Sprintf("%s %s %s, with %s", fault.Kind, fault.Position, fault.Point, scene.Name)
 				trial.faults = []faults.Fault{fault}
 				trial.Patience = singlePatience
+				trial.skipsProbe = fault.Kind == faults.Crash // the rows show that a new process takes work
 				trials = append(trials, trial)
 			}
 		}

@@ -15,10 +15,13 @@ import (
 )
 
 // withoutDropped returns a reply without the notifications that are due to be dropped, or nil if it
-// has none of those. Only the streams of the protocol's events are affected.
+// has none of those. Of a worker of the protocol, only the streams of its events are affected.
 func (l *incarnation) withoutDropped(reply bson.D) bson.D {
 	cursor, _ := document.Get(reply, "cursor").(bson.D)
-	if !document.Has(cursor, "postBatchResumeToken") || kindOf(document.Text(cursor, "ns")) != "events" {
+	if !document.Has(cursor, "postBatchResumeToken") {
+		return nil
+	}
+	if kindOf(document.Text(cursor, "ns")) != "events" && !l.run.record.isForeign() {
 		return nil
 	}
 	l.watches.Store(true)
@@ -46,6 +49,7 @@ func (l *incarnation) dropIfDue(notification any) bool {
 	r.record.injected = append(r.record.injected, due[0])
 	r.record.add(journal.Event{Kind: journal.Withheld, Process: l.index, Data: obstacle})
 	r.record.mu.Unlock()
+	l.noteFault("drop a notification")
 	r.say(l.name, "drop the notification of event "+obstacle.Key)
 	return true
 }

@@ -9,11 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -27,12 +25,22 @@ type Trial struct {
 	// IsComplete, if set, reports whether the data has all that a run without faults leaves. Only a
 	// foreign queue needs it.
 	IsComplete func(Data) bool
+	// OnTakeover, if set, gets the time from the fault until another worker has the job. The trial
+	// waits a minute for that.
+	OnTakeover func(time.Duration)
+	// Patient makes a job that fails every time wait as long as any other for its next attempt.
+	Patient bool
+	// Absent says why the queue has no window for the fault. Such a trial does not run.
+	Absent string
 
-	faults  []faults.Fault // alternatives: only the first that is reached is injected
-	script  script
-	outage  bool // the workers are down while the events are published
-	skews   bool // see skewClock
-	expires bool // see expireHistory
+	skipsProbe bool   // see Bench.probe
+	unfit      string // why it cannot run on this service
+	experiment experiment
+	faults     []faults.Fault // alternatives: only the first that is reached is injected
+	script     script
+	outage     bool // the workers are down while the events are published
+	skews      bool // see skewClock
+	expires    bool // see expireHistory
 }
 
 // Fault returns the fault of a single fault's trial. ok is false for a trial without any.
@@ -62,45 +70,10 @@ func crashAt[Point ~string](position faults.Position, point Point) faults.Fault 
 	}
 }
 
-// rows are the scenarios of the crash table, for a service. Most crashes are tied to commands, so
-// they do not need a visible handler.
-var rows = []Trial{
-	{Name: "crash-before-handler", faults: []faults.Fault{
-		crashAt(faults.After, protocol.AttemptClaim), crashAt(faults.After, protocol.OrderClaim),
-	}},
-	{Name: "crash-during-handler", faults: []faults.Fault{crashAt(faults.After, protocol.HandlerStart)}},
-	{Name: "crash-after-side-effect", faults: []faults.Fault{crashAt(faults.Before, protocol.AttemptSucceed)}},
-	{Name: "crash-after-history-success", faults: []faults.Fault{crashAt(faults.After, protocol.AttemptSucceed)}},
-	{Name: "crash-after-history-error", script: script{fails: true}, faults: []faults.Fault{crashAt(faults.After, protocol.AttemptFail)}},
-	// Every heartbeat stalls, since a worker may time one out and send another.
-	{Name: "heartbeat-stall", script: script{untilLost: true}, faults: []faults.Fault{{
-		Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
-		Position: faults.Before, Occurrence: 1, Count: faults.All,
-	}}},
-	{Name: "dropped-notification", faults: []faults.Fault{{
-		Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All,
-	}}},
-}
-
-// Rows returns the trials of the crash table. Each has the name of its scenario.
-func Rows() []Trial { return slices.Clone(rows) }
-
-// Row returns the trial of a scenario.
-func Row(scenario string) (Trial, error) {
-	var known []string
-	for _, row := range rows {
-		if row.Name == scenario {
-			return row, nil
-		}
-		known = append(known, row.Name)
-	}
-	return Trial{}, fmt.Errorf("%w: %s cannot run on a service; use one of: %s", ErrUnfit, scenario, strings.Join(known, ", "))
-}
-
 // Bench is a running service with a database of its own, on which trials run one after another.
 type Bench struct {
 	// WarmUp is a round without a fault. It has shown the service's lease, its collections, and
-	// whether its handler is visible.
+	// whether its handler is visible. It is nil for a foreign queue.
 	WarmUp *Round
 
 	run    *run
@@ -120,6 +93,8 @@ func OpenBench(ctx context.Context, options Options, workers int, queue *Queue) 
 		r.record.setQueue(queue)
 	}
 	r.trial.Store(&Trial{})
+	r.expiring.byCollection = map[string]documents{}
+	r.tasks.Go(r.watchExpiring)
 	r.addProcesses(workers)
 	if err := b.warmUp(); err != nil {
 		return nil, errors.Join(err, r.release(cancel))
@@ -132,29 +107,33 @@ func (b *Bench) warmUp() (err error) {
 	if err := r.startWorkers(); err != nil {
 		return err
 	}
-	if err := r.renewBaseline(); err != nil {
+	if b.Queue() != nil {
+		if err := r.awaitRoutine(); err != nil {
+			return err
+		}
+	}
+	if err := r.takeBaseline(); err != nil {
 		return err
 	}
 	if !r.record.isForeign() {
 		b.WarmUp, err = b.Try(Trial{})
-	}
-	if err == nil && r.record.isForeign() { // some show that only at their first claim
-		if b.Queue() == nil {
-			if err := r.learnQueue(); err != nil {
-				return err
-			}
+		if err != nil {
+			return err
 		}
-		b.WarmUp, err = b.Try(Trial{})
+		if r.record.isForeign() { // some show that only at their first claim
+			b.WarmUp = nil
+			sleep(r.context, minQuiet)
+			r.forgetPolls()
+		}
 	}
-	if err != nil || b.WarmUp.Settled {
-		return err
+	switch {
+	case b.WarmUp == nil && b.Queue() == nil:
+		return r.learnQueue()
+	case b.WarmUp != nil && !b.WarmUp.Settled:
+		return fmt.Errorf("%w: without any fault, no delivery was completed in %v; check the topic of --publish",
+			ErrInconclusive, b.WarmUp.Lasted.Round(time.Second))
 	}
-	problem := "no delivery was completed in %v; check the topic of --publish"
-	if r.record.isForeign() {
-		problem = "the service did not write to a collection of its own and come to rest in %v; " +
-			"check --publisher, name its queue's collections with --queue, and leave out a heartbeat with --ignore"
-	}
-	return fmt.Errorf("%w: without any fault, "+problem, ErrInconclusive, b.WarmUp.Lasted.Round(time.Second))
+	return nil
 }
 
 // Queue returns nil if the workers follow the protocol.
@@ -193,6 +172,7 @@ func (b *Bench) Try(trial Trial) (*Round, error) {
 			return nil, err
 		}
 	}
+	r.record.clearTrace()
 	r.trial.Store(&trial)
 	r.maxStall.Store(0)
 	r.faults.expectOne(r.options.Service.Load != "")
@@ -222,15 +202,77 @@ func (b *Bench) Try(trial Trial) (*Round, error) {
 	round.Settled = round.Settled && (settled || !round.Foreign)
 	round.Lasted = time.Since(began)
 	round.Unreached = unreached
-	switch {
-	case len(round.Faults) > 0:
+	r.describe(&trial, round)
+	round.Data, err = r.listData()
+	if err == nil && round.victim != nil && (round.Foreign || trial.experiment.refusesPolls) {
+		err = b.probe(&trial, round)
+	}
+	select {
+	case failure := <-r.errs: // no wait has seen it
+		return nil, failure
+	default:
+		return round, err
+	}
+}
+
+// describe adds to a round what came of its trial's fault.
+func (r *run) describe(trial *Trial, round *Round) {
+	s := r.stage.Load()
+	s.update(func() { s.isOver = true })
+	round.watches = slices.ContainsFunc(r.workers(), func(p *process) bool {
+		l := p.alive(0)
+		return l != nil && l.watches.Load()
+	})
+	round.Takeover = r.life().takeover(round.Trace)
+	if fault := round.Trace.FirstFault(); fault >= 0 {
+		round.Recovery = max(0, r.record.lastActivity()-round.Trace[fault].At)
+	}
+	switch hasFault := len(round.Faults) > 0; {
+	case hasFault && s.crashesAfterError && !s.current().hasCrashed:
+		round.Absent = "the queue records no error, and waits for the lease to expire"
+	case hasFault && s.atStart == outlivesLease && !s.current().hasRival:
+		round.Unreached = fmt.Sprintf("no other worker took the job within %v", r.patience())
+	case hasFault:
 	case trial.skews:
 		round.Unreached = "the publisher has written no reading of its clock"
+	case s.refusesPolls:
+		round.Unreached = "no worker has polled"
+	case s.atStart != 0:
+		round.Unreached = "no handler has started"
+	case len(trial.faults) > 0 && trial.faults[0].Kind == faults.Drop:
+		round.Unreached = "no worker got a notification"
 	case len(trial.faults) > 0:
 		round.Unreached = "its command was not sent again"
 	}
-	round.Data, err = r.listData()
-	return round, err
+}
+
+// probe offers a job to the worker that has had the fault. Another worker would otherwise hide that
+// this one has stopped polling.
+func (b *Bench) probe(trial *Trial, round *Round) error {
+	hasPendingWork := round.Foreign && trial.IsComplete != nil && !trial.IsComplete(round.Data)
+	if !round.Settled || hasPendingWork || trial.skipsProbe || trial.Events > 1 || !trial.IsComparable() {
+		return nil
+	}
+	offered := b.run.record.now()
+	next, err := b.Try(Trial{experiment: experiment{onlyFor: round.victim}})
+	if err != nil {
+		return err
+	}
+	round.Probed = round.victim.name
+	if !b.run.stage.Load().current().tookJob {
+		round.Idled = b.run.patience()
+		offer := Step{At: offered, Process: round.Probed, Kind: Remark, Name: "is offered a job, while the other workers are held"}
+		round.Probe = append(Trace{offer}, next.Trace...)
+	}
+	return nil
+}
+
+// clearTrace drops what idle workers have done since the last trial.
+func (r *record) clearTrace() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.trace = nil
+	r.outputLines = 0
 }
 
 // whyUnfitFor says what the service lacks for a trial, or returns "".
@@ -240,7 +282,7 @@ func (r *record) whyUnfitFor(trial *Trial) string {
 	if trial.script.failsTopic && len(r.topics) < 2 {
 		return "it needs two topics whose handlers post to " + HandlerVariable
 	}
-	return ""
+	return trial.unfit
 }
 
 // loadUntilFault repeats the load of a trial until its fault has been injected, or its patience
@@ -249,6 +291,7 @@ func (r *run) loadUntilFault(trial *Trial) (settled bool, err error) {
 	deadline := time.Now().Add(trial.Patience)
 	if r.options.Service.Load != "" {
 		defer r.clearFaults()
+		r.stage.Store(r.newStage(trial))
 		r.restart(r.source())
 		if err := r.awaitLoad(); err != nil {
 			return false, err
@@ -279,6 +322,13 @@ func (r *run) load(trial *Trial) (settled bool, err error) {
 	if err := r.undoWrites(); err != nil {
 		return false, err
 	}
+	s := r.newStage(trial)
+	r.stage.Store(s)
+	if s.refusesPolls {
+		if err := r.awaitRefusedPolls(s); err != nil {
+			return false, err
+		}
+	}
 	began, wasForeign := r.record.now(), r.record.isForeign()
 	publish := func() error {
 		r.restart(r.source())
@@ -295,6 +345,15 @@ func (r *run) load(trial *Trial) (settled bool, err error) {
 	}
 	if err != nil {
 		return false, err
+	}
+	if s.onlyFor != nil {
+		r.hold(s, r.patience(), func(p progress) bool { return p.tookJob })
+		s.update(func() { s.isOver = true })
+	}
+	if trial.OnTakeover != nil {
+		if err := r.awaitTakeover(trial.OnTakeover); err != nil {
+			return false, err
+		}
 	}
 	settled, err = r.settle(r.recoveryLimit(), r.source().isDone)
 	if err != nil || !settled || wasForeign != r.record.isForeign() {
