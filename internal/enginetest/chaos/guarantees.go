@@ -173,7 +173,7 @@ type guarantee struct {
 	title string
 	// keys has its checks, and the protocol's invariants that state it.
 	keys []string
-	// rows must each have checked it, in a foreign queue. protocolRows is the same for the protocol.
+	// rows must each have checked it in a foreign queue, and protocolRows in the protocol.
 	rows, protocolRows []string
 }
 

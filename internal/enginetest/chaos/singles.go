@@ -188,8 +188,8 @@ func (run *singleRun) verdict() string {
 	return "ok"
 }
 
-// finish returns the report of the runs, and then one for each window. A fault that was not injected
-// is no failure: a worker sends some commands only now and then.
+// finish returns the report of the runs, and then one for each window. A fault that was not
+// injected is no failure: a worker sends some commands only now and then.
 func (s *singles) finish() []*Report {
 	slices.SortFunc(s.runs, func(a, b singleRun) int { return cmp.Compare(a.number, b.number) })
 	s.countUnknown()

@@ -33,8 +33,8 @@ type Table struct {
 type TableReport struct {
 	// Tables has that of the rows, and then that of the single faults. Either may be missing.
 	Tables []crashtable.Table
-	// Reports has one for each row of both, and one for all single faults. Those for what no row has
-	// checked come last.
+	// Reports has one for each row of both, and one for all single faults. Those for what no row
+	// has checked come last.
 	Reports []*Report
 
 	guarantees []string // a line for each

@@ -38,7 +38,7 @@ type Service struct {
 	Publisher string
 	// Routes says how its outside calls arrive, and who answers them.
 	Routes provider.Routes
-	// Queue has patterns for collections of a foreign queue, beside those in which it polls for jobs.
+	// Queue has patterns for the collections of a foreign queue that cannot be learned.
 	Queue []string
 	// Ignored has the collections and fields that are not compared. It may be nil.
 	Ignored *outcome.Ignored

@@ -1,5 +1,5 @@
-// Package provider stands in for the outside services that a worker calls over HTTP. It records each
-// call, and answers it without leaving the machine, unless the user's [Routes] say otherwise.
+// Package provider stands in for the outside services that a worker calls over HTTP. It records
+// each call, and answers it on this machine, unless the user's [Routes] say otherwise.
 //
 // Each process gets an [Endpoint] of its own, so the port tells who has called. An endpoint is an
 // HTTP proxy, which opens TLS with a certificate authority that exists only for the run, and a
