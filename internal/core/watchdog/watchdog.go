@@ -167,7 +167,8 @@ func waitingTask(goroutines []string) string {
 		if state == nil || slices.Contains(activeStates, state[1]) || isRelay {
 			continue
 		}
-		if strings.Contains(goroutine, "\nruntime.GC(") || strings.Contains(goroutine, "/simos.(*Process).checkLeaks(") && state[1] == "semacquire" {
+		seeksLeaks := strings.Contains(goroutine, "/simos.(*Process).checkLeaks(") || strings.Contains(goroutine, "pprof.simWriteLeaks")
+		if strings.Contains(goroutine, "\nruntime.GC(") || (seeksLeaks && state[1] == "semacquire") {
 			continue // it waits for the garbage collector
 		}
 		head, stack, _ := strings.Cut(goroutine, "\n")

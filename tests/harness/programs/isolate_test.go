@@ -14,6 +14,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/tests/harness/programs/internal/memory"
 	"github.com/fencepost-sim/fencepost/tests/harness/programs/internal/state"
 	"github.com/fencepost-sim/fencepost/tests/harness/programs/testdata/kit"
 )
@@ -62,6 +63,18 @@ func TestAWriteToASharedVariableIsReported(t *testing.T) {
 	}
 	if notes := report.NotSimulated; len(notes) != 1 ||
 		!strings.Contains(notes[0], "state.calls is written at state.go:79") || !strings.Contains(notes[0], "Options.Isolate") {
+		t.Errorf("got %q", notes)
+	}
+}
+
+func TestAWriteThroughAPointerIsReported(t *testing.T) {
+	notes := strings.Join(once(t, simtest.Options{}, each(func(*simtest.Process) { memory.Write() })).NotSimulated, "\n")
+	for _, way := range []string{"Method", "Argument", "Copy", "Getter", "Library", "Package", "Interface"} {
+		if !strings.Contains(notes, "memory.by"+way+" is written at memory.go:") {
+			t.Errorf("by%s is not in %s", way, notes)
+		}
+	}
+	if notes := once(t, simtest.Options{}, each(func(*simtest.Process) { memory.Read() })).NotSimulated; len(notes) > 0 {
 		t.Errorf("got %q", notes)
 	}
 }

@@ -189,6 +189,10 @@ func stdEdits() map[string][]edit {
 			replace("casgstatus(gp, _Gwaiting, _Gleaked)", "if gp.bubble != nil { gp.sim.unreachable = true } else { § }"),
 		},
 		"runtime/mgcmark.go": {prologue("(gp *g) internalBlocked", "if gp.bubble != nil { return !gp.sim.suspect }")},
+		"runtime/pprof/pprof.go": { // a process's profile has its own leaks
+			replace("count: runtime_goroutineleakcount,", "count: simLeakCount,"),
+			prologue("writeGoroutineLeak", "if runtime.SimMayLeak() { return simWriteLeaks(w, debug) }"),
+		},
 		"runtime/chan.go": {
 			// A wait for a channel that another process has made is no deadlock of this one.
 			replace("bubble   *synctestBubble", "§; simMaker int; simInSynctest bool"),
@@ -302,6 +306,13 @@ func stdEdits() map[string][]edit {
 				"{ return mux.simFor(r).simHandler(r) }; func (mux *ServeMux) simHandler("),
 			// The server would swallow a handler's panic, which is a finding.
 			prologue("(sh serverHandler) ServeHTTP", "if simProcess() { defer simReportPanic(rw) }"),
+		},
+		"net/http/httptest/server.go": { // a network in memory would get no faults
+			importRuntime,
+			replace("type Server struct {", "§ sim simServer"),
+			replace("t.Cleanup(func() {", "s.sim.owner = simrt.SimCurrent(); §"),
+			replace("s.fakeListener = nettest.NewListener()", "if s.simServe(tr) { return }; §"),
+			replace("if s.fakeListener != nil {", "s.sim.close(); §"),
 		},
 		"net/http/transport.go": {
 			// Processes that share a Transport must not share its connections.

@@ -2,6 +2,7 @@ package simos
 
 import (
 	"cmp"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -110,12 +111,21 @@ func (w waitGraph) follow(chain []goroutine, visited map[int]bool) []goroutine {
 	return nil
 }
 
-// handedOver reports whether a goroutine that the holder has started under the lock may still
-// unlock it, as in: mu.Lock(); go func() { defer mu.Unlock(); ... }().
+// handedOver reports whether the holder has left the unlocking to a goroutine or a timer that may
+// still do it, as in: mu.Lock(); go func() { defer mu.Unlock(); ... }().
 func (w waitGraph) handedOver(holder hooks.SimHolder) bool {
+	mayUnlock := func(timer hooks.SimTimer) bool { return timerMayUnlock(timer, holder) }
 	return slices.ContainsFunc(w.goroutines, func(g goroutine) bool {
-		return g.Parent == holder.ID && g.ID > holder.Youngest && g.Holders == nil && !w.stuck(g)
+		isHeir := g.Parent == holder.ID && g.ID > holder.Youngest && g.Holders == nil && !w.stuck(g)
+		return isHeir || slices.ContainsFunc(g.Timers, mayUnlock)
 	})
+}
+
+// timerMayUnlock holds if a timer's function is a mutex's own method, or if the holder has set it
+// to run the user's code. The deadline of a context, or a library's idle timer, unlocks nothing.
+func timerMayUnlock(timer hooks.SimTimer, holder hooks.SimHolder) bool {
+	frame, _ := runtime.CallersFrames([]uintptr{timer.Function + 1}).Next()
+	return strings.HasSuffix(frame.Function, "Unlock-fm") || (timer.Setter == holder.ID && ofUser(frame))
 }
 
 // MayIdle says that the process has work that none of its goroutines waits for: an engine, or a

@@ -303,6 +303,14 @@ type SimGoroutine = struct {
 	Started  []uintptr // the stack of its go statement, under TraceStarts
 	Test     string
 	Panic    any // the value of a panic whose deferred calls it is running
+	// Timers is set in the one entry that stands for all pending calls of time.AfterFunc.
+	Timers []SimTimer
+}
+
+// SimTimer is a pending call of time.AfterFunc.
+type SimTimer = struct {
+	Setter   int     // the ID of the goroutine that has last set it
+	Function uintptr // the entry of its function
 }
 
 // SimTestCall is a call of Log, Error, Fatal or their kin on a test.

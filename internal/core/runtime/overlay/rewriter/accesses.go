@@ -67,49 +67,6 @@ func (s *source) findAccesses() accesses {
 	return a
 }
 
-// mutates reports whether a method of this package writes to its receiver, itself or through
-// another method.
-func (s *source) mutates(method *types.Func) bool { return s.mutatesBelow(method.Origin(), 0) }
-
-func (s *source) mutatesBelow(method *types.Func, depth int) bool {
-	const maxDepth = 4 // ends recursion
-	if method.Pkg() != s.pkg || depth > maxDepth {
-		return false
-	}
-	receiver := method.Signature().Recv()
-	if _, copied := receiver.Type().Underlying().(*types.Struct); copied {
-		return false
-	}
-	onReceiver := func(e ast.Expr) bool {
-		for whole(e) != nil {
-			e = whole(e)
-		}
-		return e != nil && s.object(e) == receiver
-	}
-	part := func(e ast.Expr) bool { return whole(e) != nil && onReceiver(e) }
-	for _, declaration := range s.fileAt(method.Pos()).tree.Decls {
-		if d, is := declaration.(*ast.FuncDecl); !is || d.Name.Pos() != method.Pos() {
-			continue
-		}
-		for node := range ast.Preorder(declaration) {
-			found := false
-			switch n := node.(type) {
-			case *ast.AssignStmt:
-				found = slices.ContainsFunc(n.Lhs, part)
-			case *ast.IncDecStmt:
-				found = part(n.X)
-			case *ast.CallExpr:
-				callee, is := s.object(n.Fun).(*types.Func)
-				found = part(s.writtenBy(n)) || is && part(n.Fun) && s.mutatesBelow(callee.Origin(), depth+1)
-			}
-			if found {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // takesAddress reports whether a selector is a pointer method of a value.
 func (s *source) takesAddress(selector *ast.SelectorExpr) bool {
 	selection := s.info.Selections[selector]

@@ -35,6 +35,7 @@ const (
 type classifier struct {
 	*source
 	accesses
+	pointers  *pointers
 	classes   map[*types.Var]class
 	variables []*types.Var // that are not foreign, in source order
 	own       bool         // the package is the user's, not a dependency
@@ -44,6 +45,12 @@ func classify(s *source) *classifier {
 	c := &classifier{source: s, accesses: s.findAccesses(), classes: map[*types.Var]class{}}
 	folder := s.folder()
 	c.own = !s.std && !s.shared && (!isDependency(folder) || s.pkg.Name() == linkedMain)
+	c.pointers = s.followPointers(c.own)
+	for o := range c.pointers.written {
+		if o.use != nil {
+			c.writes[o.use] = true
+		}
+	}
 	pins := s.pinnedNames(folder)
 	for _, f := range s.files {
 		if !s.shared && !s.sharesFile(f.name) && !isToolFile(f.name) {
@@ -112,7 +119,7 @@ func (c *classifier) initialized(v *types.Var, step *types.Initializer) class {
 // changes reports whether the value of an error variable has state: the package calls a method on
 // it that assigns to the receiver, or it starts as an empty list of errors.
 func (c *classifier) changes(v *types.Var, initializer ast.Expr) bool {
-	if slices.ContainsFunc(c.methods[v], c.mutates) {
+	if slices.ContainsFunc(c.methods[v], c.pointers.writesReceiver) {
 		return true
 	}
 	pointer, is := v.Type().Underlying().(*types.Pointer)

@@ -77,6 +77,11 @@ func (r *rewriter) generate() string {
 		fmt.Fprintf(&registrations, "%s = _simVariable(%q, &%s, %t, %s)\n",
 			indexName(v), r.pkg.Name()+"."+v.Name(), v.Name(), r.classes[v] == pinned, first)
 	}
+	if !r.std && !r.shared {
+		for _, mark := range r.pointers.writerMarks() {
+			fmt.Fprintf(&declarations, "const %s = true\n", mark)
+		}
+	}
 	entry := packageEntry{path: r.path, own: r.own, always: r.always, main: "nil", steps: r.steps}
 	_, hasMain := r.pkg.Scope().Lookup("main").(*types.Func)
 	if name := r.pkg.Name(); hasMain && !r.shared && (name == "main" || name == linkedMain) {

@@ -63,8 +63,29 @@ func simCanLeak(reason waitReason) bool {
 	return false
 }
 
-// simUnreachable keeps the turn while the collector runs, so its simulation stands still.
-func simUnreachable(p *SimProcess) (ids []int) {
+// SimMayLeak reports whether the caller can ask for the leaks of its process.
+func SimMayLeak() bool { return simMortal() }
+
+// SimLeaked returns the leaked goroutines of the caller's process. The caller's parent waits for
+// the result, and so is none.
+func SimLeaked() (leaked []SimGoroutine) {
+	p := SimCurrent()
+	ids := simUnreachableBut(p, getg().sim.parent)
+	for _, g := range simBlocked(p, true) {
+		for _, id := range ids {
+			if g.ID == id {
+				leaked = append(leaked, g)
+			}
+		}
+	}
+	return leaked
+}
+
+func simUnreachable(p *SimProcess) (ids []int) { return simUnreachableBut(p, 0) }
+
+// simUnreachableBut takes the ID of a goroutine whose stack is a root. It keeps the turn while the
+// collector runs, so its simulation stands still.
+func simUnreachableBut(p *SimProcess, root int) (ids []int) {
 	self := getg()
 	w := simOf(self)
 	for i := range w.waits {
@@ -75,7 +96,7 @@ func simUnreachable(p *SimProcess) (ids []int) {
 	holds, waits := simHide(w.holds, p), simHide(w.waits, p)
 	for gp := w.all.ptr(); gp != nil; gp = gp.sim.next.ptr() {
 		gp.sim.unreachable = false
-		gp.sim.suspect = gp.sim.process == p && gp != self && !gp.sim.queued && simCanLeak(gp.waitreason)
+		gp.sim.suspect = gp.sim.process == p && gp != self && gp.sim.id != root && !gp.sim.queued && simCanLeak(gp.waitreason)
 	}
 	call, bubble := new(simLeakCall), self.bubble
 	call.caller.set(self)

@@ -240,10 +240,18 @@ func simBlocked(p *SimProcess, stacks bool) (all []SimGoroutine) {
 		}
 		all = append(all, one)
 	}
+	var timers []SimTimer
 	for _, pending := range getg().bubble.timers.heap {
 		if t := pending.timer; t.simProcess == p && !t.isChan && t.when > 0 {
-			return append(all, SimGoroutine{ID: -1, Wait: "time.AfterFunc", External: true})
+			timer := SimTimer{Setter: int(t.sim.goroutine)}
+			if f, ok := t.arg.(func()); ok && f != nil {
+				timer.Function = abi.FuncPCABIInternal(f)
+			}
+			timers = append(timers, timer)
 		}
+	}
+	if timers != nil {
+		all = append(all, SimGoroutine{ID: -1, Wait: "time.AfterFunc", External: true, Timers: timers})
 	}
 	return all
 }

@@ -36,7 +36,8 @@ type simTimerState struct {
 	setter      *SimProcess
 	site        uintptr // see SimProcess.SettingTimer
 	owner       SimTimerOwner
-	pausesEnded int // when it was set
+	goroutine   int32 // the ID of its setter. It fits into padding, as pollDesc has no room left.
+	pausesEnded int   // when it was set
 	// due is when it first fires. synctestTime had passed inside synctest.Test when it was set.
 	due, synctestTime int64
 	// repeats is 0 unless the timer is very short. It counts those that its setter has set.
@@ -205,6 +206,7 @@ func simSetTimer(t *timer, when int64) {
 	gp := getg()
 	p := gp.sim.process
 	t.sim.setter, t.sim.site = p, 0
+	t.sim.goroutine = int32(gp.sim.id)
 	simNoteTimer(gp, t, when)
 	if p != nil && p.SettingTimer != nil && simMayCallHarness() {
 		t.sim.site, t.sim.owner = p.SettingTimer()
