@@ -96,6 +96,10 @@ func (w *World) assertionFailed(call hooks.SimTestCall) {
 		v.Test = call.Test
 		v.Stack = fmt.Sprint(frames)
 		v.Frames = &frames
+		if waits := process.LockedOut(); waits != "" {
+			v.What += "\n  meanwhile the code is deadlocked:" + waits
+			v.BlocksCall = true
+		}
 	}
 	for _, v := range w.failedSpecs(v) {
 		if failing := w.core.Hooks.Failing; failing != nil {

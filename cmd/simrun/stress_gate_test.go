@@ -132,8 +132,8 @@ func Example() {
 	out := stressOutputOf(t, exitViolated, "--against=HEAD", "--budget=1ms", "--timeout=3s", "--skip=TestValue", "--report=out")
 	wantParts(t, out, "new: m TestLoop: it does not end within 3s in go test", "not checked: m TestChild: not simulated", "not checked: m Example: ")
 	wantParts(t, readFile(t, "out/junit.xml"), "it does not end within 3s")
-	if _, err := os.Stat("has-run"); err == nil {
-		t.Error("TestChild has run for real")
+	if _, err := os.Stat("has-run"); err != nil {
+		t.Error("TestChild has not run for real")
 	}
 
 	out = stressOutputOf(t, exitUsage, "--against=HEAD", "--budget=1ms", "--no-real-runs", "--skip=TestLoop")

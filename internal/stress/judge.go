@@ -138,6 +138,9 @@ func judge(f *finding.Failure) Class {
 // way in which the test gives up.
 func crashesInCode(v finding.Violation) bool {
 	givesUp := v.ForTest && v.Expired.ForTest
+	if v.Assertion {
+		return v.BlocksCall
+	}
 	return isCrash(v) && (v.BlocksCall || (v.InCode && !givesUp))
 }
 

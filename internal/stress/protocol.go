@@ -175,6 +175,8 @@ type Result struct {
 	ReachesChange bool
 	// Subtests lists the subtests, if they are better searched one by one.
 	Subtests []string
+	// WroteOutside is a path that a run has changed outside the module and its temporary files.
+	WroteOutside string
 	// HasRacePlan says that a kept plan of the test needs the race detector.
 	HasRacePlan bool
 	// Error says why there was no search, such as a broken kept plan.

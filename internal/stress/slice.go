@@ -138,7 +138,7 @@ func (s *slice) provisional(f *finding.Failure) Result {
 	found.Cause.Place = finding.InTest
 	s.addTests(&found, f)
 	found.Reproduce = s.ReplayCommand(&found)
-	return Result{Status: Searched, Findings: []Finding{found}, State: State{Complete: true}}
+	return Result{Status: Searched, Findings: []Finding{found}, State: State{Complete: true}, WroteOutside: s.test.wroteOutside()}
 }
 
 // result translates what the runner has returned. before is the state at the start of the slice.
@@ -162,6 +162,7 @@ func (s *slice) result(before State, ran runner.Result, refusal error) (Result, 
 	} else if s.State.MetReading { // the budget may end before that run is repeated
 		result.Unchecked = "one of its runs reads memory statistics, which measure the real machine"
 	}
+	result.WroteOutside = s.test.wroteOutside()
 	result.HasRacePlan = slices.ContainsFunc(ran.Plans, func(p runner.KeptResult) bool { return p.NeedsRace })
 	for _, record := range ran.Records {
 		if s.isAcceptedBySubtest(record.Violation) || !s.isOwn(record) {

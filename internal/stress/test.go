@@ -42,6 +42,7 @@ type Test struct {
 	runner  testRunner
 	body    func(*testing.T)
 	setting simos.TestSetting
+	folders folders
 	// pattern selects the test, unless together names several that run in one process.
 	pattern  string
 	together []string
@@ -77,6 +78,8 @@ type testFacts struct {
 	rows sync.Map
 	// measured names a function with which the test has read memory statistics.
 	measured atomic.Pointer[string]
+	// wroteOutside is a path of the machine that a run has changed outside the test's folders.
+	wroteOutside atomic.Pointer[string]
 	// afterReading has the direct subtests that runs have come to since then, by their full names.
 	afterReading sync.Map
 }
@@ -109,6 +112,7 @@ func newTest(t *testing.T, body func(*testing.T), request Request) (*Test, error
 		runner:   any(t).(testRunner),
 		body:     body,
 		setting:  simos.TestSetting{Args: append([]string{os.Args[0]}, request.Args...), Env: env, Dir: folder, Timeout: testTimeout},
+		folders:  foldersOf(folder, request.TempDir),
 		pattern:  cmp.Or(request.Pattern, worker.AskedPattern()),
 		together: request.Together,
 		shuffle:  request.Shuffle,
@@ -177,6 +181,13 @@ func (t *Test) Measured() string {
 	return ""
 }
 
+func (t *Test) wroteOutside() string {
+	if path := t.facts.wroteOutside.Load(); path != nil {
+		return *path
+	}
+	return ""
+}
+
 // Setting returns that of the test's process in one run. fail is called if the test does not end.
 func (t *Test) Setting(plan faults.Plan, fail func(invariant, what string)) simos.TestSetting {
 	setting := t.setting
@@ -185,6 +196,11 @@ func (t *Test) Setting(plan faults.Plan, fail func(invariant, what string)) simo
 	setting.Measuring = func(function string) {
 		t.facts.measured.Store(&function)
 		simos.Outside(func() { worker.NoteMeasuring(function) })
+	}
+	setting.Changing = func(path string) {
+		if t.facts.wroteOutside.Load() == nil && t.folders.isOutside(path) {
+			t.facts.wroteOutside.Store(&path)
+		}
 	}
 	setting.Stuck = func(stacks string, deadlock bool) {
 		if deadlock {

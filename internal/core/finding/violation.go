@@ -52,7 +52,8 @@ type Violation struct {
 	// it stands: it is a helper's, a watchdog's, or that of a Must function which the test calls.
 	ForTest bool `json:",omitempty"`
 	// BlocksCall says that a call from the test waits in the code, while a goroutine of the code
-	// cannot send. Site may only be where the test waits for that call.
+	// cannot send, or that the code waits for a mutex that it has left locked. Site may only be
+	// where the test waits for that call, or gives up on it.
 	BlocksCall bool `json:",omitempty"`
 
 	// Assertion marks a call of t.Error, t.Fatal or their kin. Fatal says that the call ends its

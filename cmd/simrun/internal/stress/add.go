@@ -3,6 +3,7 @@ package stress
 // Adding the result of a slice to the outcome. The session's mutex is held throughout.
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -84,6 +85,7 @@ func (t *Test) addExtent(job slice, result core.Result, took time.Duration) {
 	t.skipped = append(t.skipped, result.Skipped...)
 	t.rows = union(t.rows, result.Rows)
 	t.reachesChange = t.reachesChange || result.ReachesChange
+	t.wroteOutside = cmp.Or(t.wroteOutside, result.WroteOutside)
 	t.hasRacePlan = t.hasRacePlan || result.HasRacePlan
 	if !job.race {
 		t.Complete = result.State.Complete

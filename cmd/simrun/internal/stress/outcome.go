@@ -98,6 +98,8 @@ type Test struct {
 	unfinished bool
 	// stock is the test's real run without delays, if it has had one.
 	stock *confirm.Outcome
+	// wroteOutside is core.Result.WroteOutside, of the first slice that has had one.
+	wroteOutside string
 	// inPart says that the test is searched, although its status is that it is not simulated.
 	inPart bool
 	// doubted has the lines whose failures may come from the simulation. openDoubts counts those

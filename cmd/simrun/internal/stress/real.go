@@ -66,12 +66,33 @@ func (s *session) whyNotConfirm(ctx context.Context, f *Finding, isFirst bool) s
 		return errNoRealRuns.Error()
 	case ctx.Err() != nil:
 		return "it was interrupted"
+	case whyNotRepeat(f.realTests()) != "":
+		return whyNotRepeat(f.realTests())
 	case core.InjectsErrors(f.ParsedPlan()):
 		return "it needs an injected error, which no delay can cause"
 	case f.Class == core.Timing && !f.Fails() && s.Patches == "":
 		return "a margin is tried only with --patches"
 	case isFirst && s.confirmedCauses >= maxConfirmed && f.Cause.Place != finding.InCode:
 		return fmt.Sprintf("only the first %d causes are tried", maxConfirmed)
+	}
+	return ""
+}
+
+// realTests returns the tests that a real run of the finding runs. See session.realSelection.
+func (f *Finding) realTests() []*Test {
+	if f.Violation.Late {
+		return f.Test.Package.Tests
+	}
+	return []*Test{f.Test}
+}
+
+// whyNotRepeat returns "" unless each real run of some tests would change a file of the machine.
+// The caller holds the mutex.
+func whyNotRepeat(tests []*Test) string {
+	for _, t := range tests {
+		if t.wroteOutside != "" {
+			return fmt.Sprintf("%s writes to %s, outside its module and its temporary files, so it is not repeated for real", t.Name, t.wroteOutside)
+		}
 	}
 	return ""
 }

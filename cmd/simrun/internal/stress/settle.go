@@ -137,7 +137,10 @@ func (j *stockJudge) run(ctx context.Context, f *Finding) confirm.Outcome {
 	v := f.Violation
 	flags := append(j.realSelection(f), "-v") // or else a test that hangs never prints its errors
 	limit := j.timeout()
+	var runsOnce bool
+	j.locked(func() { runsOnce = whyNotRepeat(f.realTests()) != "" })
 	switch {
+	case runsOnce:
 	case slices.ContainsFunc(j.deadlocks, v.SameFinding):
 		limit = forKnownDeadlock
 	case v.Property == core.NoDeadlock, v.Lock != "":

@@ -38,6 +38,8 @@ type StockRuns struct {
 	Reworded bool
 	// Error says why the test could not run.
 	Error string
+	// Stopped says why it was not repeated further, although there was time.
+	Stopped string `json:",omitempty"`
 
 	// wasTold says that the listener has been given the failure.
 	wasTold bool
@@ -70,6 +72,9 @@ func (s *StockRuns) missText() string {
 		return indented(fmt.Sprintf(format, page.Plural(s.Runs, "run"), s.Others, indented(s.OtherOutput)))
 	}
 	text := fmt.Sprintf("nor in %s of the stock go test", page.Plural(s.Runs, "run"))
+	if s.Stopped != "" {
+		text += ": " + s.Stopped
+	}
 	if s.Unended > 0 {
 		text += fmt.Sprintf(", but one more had not ended after %v, and may hang", s.Unended.Round(time.Millisecond))
 	}
@@ -223,12 +228,26 @@ func (t *stockTrial) repeat(ctx, outer context.Context, all []*series) {
 		return one.spent
 	}
 	for ctx.Err() == nil && t.Runs < maxRuns && !t.Failed() {
-		all = slices.DeleteFunc(all, func(one *series) bool { return one.isDropped })
+		all = slices.DeleteFunc(all, func(one *series) bool { return one.isDropped || !t.mayRepeat(one) })
 		if len(all) == 0 {
 			return
 		}
 		t.runBatch(ctx, outer, slices.MinFunc(all, func(a, b *series) int { return cmp.Compare(turn(a), turn(b)) }))
 	}
+}
+
+// mayRepeat allows only one run of a series whose tests the simulation has seen write outside their
+// folders.
+func (t *stockTrial) mayRepeat(one *series) bool {
+	var why string
+	t.session.locked(func() {
+		why = whyNotRepeat(t.session.where(func(test *Test) bool { return test.Package.ImportPath == one.binary.ImportPath }))
+	})
+	if why == "" || one.spent == 0 {
+		return true
+	}
+	t.Stopped = why
+	return false
 }
 
 func (t *stockTrial) runBatch(ctx, outer context.Context, one *series) {

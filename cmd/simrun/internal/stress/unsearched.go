@@ -1,7 +1,7 @@
 package stress
 
-// The tests of a pull request for which the simulation has no verdict. One that the change may have
-// broken is judged by a real run. All others are listed as "not checked".
+// The tests of a pull request for which the simulation has no verdict. A real run shows whether the
+// change has broken one. If not, it is listed as "not checked", since it was not searched.
 
 import (
 	"cmp"
@@ -27,12 +27,18 @@ func (t *Test) mayBeBroken() bool {
 	return t.Class() == core.NotSimulated && !t.inPart && (isUnfinished || t.Doubtful != nil)
 }
 
-// judgeUnsearched gives each such test one simulated run at the revision. If that has no verdict
-// either, the change is not to blame.
+// needsRealMachine reports whether a test uses something that the simulation lacks.
+func (t *Test) needsRealMachine() bool {
+	return t.Class() == core.NotSimulated && t.Members == nil && !t.inPart && !t.mayBeBroken()
+}
+
+// judgeUnsearched gives each test that may be broken one simulated run at the revision. If that is
+// too slow or fails only in simulation too, the change is not to blame.
 func (pr *pullRequest) judgeUnsearched(ctx context.Context) error {
 	var aims []*aim
-	for _, t := range pr.where((*Test).mayBeBroken) {
-		if !t.passesForReal() {
+	for _, t := range pr.Tests() {
+		failsForReal := t.needsRealMachine() && ctx.Err() == nil && pr.runForReal(ctx, t) == nil
+		if (failsForReal || t.mayBeBroken()) && !t.passesForReal() {
 			aims = append(aims, &aim{of: t, members: t.Members, race: pr.Race})
 		}
 	}
@@ -46,7 +52,8 @@ func (pr *pullRequest) judgeUnsearched(ctx context.Context) error {
 		return err
 	}
 	for _, a := range aims {
-		if ctx.Err() != nil || (a.searched != nil && a.searched.Class() == core.NotSimulated) {
+		isAsBefore := a.searched != nil && a.searched.Class() == core.NotSimulated && a.of.stock == nil
+		if ctx.Err() != nil || isAsBefore {
 			continue
 		}
 		if err := pr.judgeForReal(ctx, a); err != nil {
@@ -56,11 +63,12 @@ func (pr *pullRequest) judgeUnsearched(ctx context.Context) error {
 	return nil
 }
 
-// judgeForReal takes a test that has run to its end at the revision, or that is not there.
+// judgeForReal takes a test that has failed for real, that has run to its end at the revision, or
+// that is not there.
 func (pr *pullRequest) judgeForReal(ctx context.Context, a *aim) error {
 	t, old := a.of, a.searched
-	ranBefore := old != nil && old.Status == core.Searched
-	if !ranBefore && t.Doubtful == nil {
+	ranBefore := old != nil && (old.Status == core.Searched || old.Class() == core.NotSimulated)
+	if !ranBefore && t.Doubtful == nil && t.stock == nil {
 		return nil // a new test that is slow in simulation
 	}
 	comparison := Comparison{Test: t.FullName(), Reason: t.Reason, Change: Unknown, Before: sideOf(nil, a.tests())}
@@ -83,6 +91,9 @@ func (pr *pullRequest) judgeForReal(ctx context.Context, a *aim) error {
 		err := pr.atRevision(func() error { return pr.runForReal(ctx, old) })
 		if err != nil {
 			return err
+		}
+		if t.needsRealMachine() && !old.passesForReal() { // this machine may lack its server
+			return nil
 		}
 		isNew = old.passesForReal() && (!timedOut(t.stock) || t.stock.Took > clearlySlower*old.stock.Took)
 		comparison.Before = Side{Why: realEnding(old.stock)}

@@ -48,6 +48,9 @@ func (p *Process) locate(seen string, write bool) (string, error) {
 	case isKernels(seen) && seen != "/dev":
 		err = syscall.EROFS
 	default:
+		if p.changing != nil {
+			p.changing(seen)
+		}
 		err = p.copyUp(seen)
 	}
 	return real, err

@@ -25,6 +25,9 @@ func (*Process) Isolate() {}
 // Confine keeps the process's changes on its disk.
 func (*Process) Confine() {}
 
+// WatchMachine has nothing to watch, since no change goes to a copy here.
+func (*Process) WatchMachine(func(path string)) {}
+
 // Wrapped is told of each os.File.
 func (*Process) Wrapped(int, func() bool) {}
 

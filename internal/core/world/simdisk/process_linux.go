@@ -65,9 +65,10 @@ type Process struct {
 	isolated bool
 	cwd      string // empty unless it is confined
 	umask    int
-	locks    map[fileID]int // descriptors that hold its fcntl locks
-	device   uint64         // added to the device numbers that it sees
-	foreign  []int          // descriptors that it has written to, and not opened
+	locks    map[fileID]int    // descriptors that hold its fcntl locks
+	device   uint64            // added to the device numbers that it sees
+	foreign  []int             // descriptors that it has written to, and not opened
+	changing func(path string) // see WatchMachine
 }
 
 // Start returns a process on the disk.
@@ -80,6 +81,10 @@ func (p *Process) Isolate() { p.isolated = true }
 
 // Confine makes the disk the process's root. It can still read the machine's files.
 func (p *Process) Confine() { p.cwd, p.umask = WorkingDirectory, usualUmask }
+
+// WatchMachine calls a function, unless it is nil, before a confined process first changes or
+// creates a path of the machine.
+func (p *Process) WatchMachine(changing func(path string)) { p.changing = changing }
 
 // Inherit gives a subprocess the root, the working directory and the umask of its parent.
 func (p *Process) Inherit(parent *Process) { p.cwd, p.umask = parent.cwd, parent.umask }

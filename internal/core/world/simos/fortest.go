@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 )
@@ -98,6 +99,8 @@ func blocksACall(stuck []goroutine) bool {
 		frames := userFrames(g.Stack)
 		switch {
 		case len(frames) == 0 || isTestCode(frames[0]):
+		case waitsForLockOfCode(g) && strings.HasSuffix(heldLock(g), staysLocked):
+			return true
 		case slices.ContainsFunc(frames, isTestCode):
 			call = true
 		case sending(g):
@@ -105,4 +108,47 @@ func blocksACall(stuck []goroutine) bool {
 		}
 	}
 	return call && sender
+}
+
+// waitsForLockOfCode reports whether a goroutine waits for a mutex that the code has locked.
+func waitsForLockOfCode(g goroutine) bool {
+	if len(g.Holders) == 0 {
+		return false
+	}
+	lockedAt := userFrames([]uintptr{g.Holders[0].LockedAt})
+	return len(lockedAt) > 0 && !isTestCode(lockedAt[0])
+}
+
+// LockedOut describes the goroutines of the code that wait for a mutex which nothing is going to
+// unlock, or returns "". A test that times out then has not merely been impatient. p may be nil.
+func (p *Process) LockedOut() string {
+	if p == nil || !p.state.Test {
+		return ""
+	}
+	now := time.Now().UnixNano()
+	graph := waitGraph{&p.state, hooks.Runtime.Blocked(&p.state, false), now + int64(stuckAfter)}
+	if !slices.ContainsFunc(graph.goroutines, func(g goroutine) bool { return g.Holders != nil }) {
+		return "" // stacks are costly
+	}
+	graph.goroutines = hooks.Runtime.Blocked(&p.state, true)
+	slices.Reverse(graph.goroutines)
+	mayGoOn := slices.ContainsFunc(graph.goroutines, func(g goroutine) bool {
+		return g.External && slices.ContainsFunc(userFrames(g.Stack), func(f runtime.Frame) bool { return !isTestCode(f) })
+	})
+	self := CurrentGoroutine()
+	for _, g := range graph.goroutines {
+		chain := graph.follow([]goroutine{g}, map[int]bool{})
+		if chain == nil || !waitsForLockOfCode(g) {
+			continue
+		}
+		last := chain[len(chain)-1]
+		isHeldByCaller := slices.ContainsFunc(last.Holders, func(h hooks.SimHolder) bool { return h.ID == self })
+		// Any goroutine may unlock a mutex, so one that a pause has held up may still do it.
+		const clearly = 4
+		outlastsPauses := time.Duration(now-last.Since) > clearly*p.paused
+		if last.Holders != nil && !isHeldByCaller && (!mayGoOn || outlastsPauses) {
+			return p.describeWaits(chain)
+		}
+	}
+	return ""
 }

@@ -47,12 +47,14 @@ type Process struct {
 	endsAtReading bool
 	endsAt        func(Reading) bool
 	onMeasuring   func(function string)
-	files         *simdisk.Process // nil for the services
-	reusesPorts   bool             // it has set SO_REUSEPORT
-	pollers       []*poller
-	udpSockets    []*udpSocket
-	written       []string // shared variables that were reported
-	onKill        []*func()
+	// paused is TestSetting.Paused.
+	paused      time.Duration
+	files       *simdisk.Process // nil for the services
+	reusesPorts bool             // it has set SO_REUSEPORT
+	pollers     []*poller
+	udpSockets  []*udpSocket
+	written     []string // shared variables that were reported
+	onKill      []*func()
 }
 
 // system is a process as the patched standard library calls it. Released API reaches Process, so

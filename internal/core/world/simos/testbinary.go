@@ -44,7 +44,9 @@ type TestSetting struct {
 	Failed func(status int)
 	// Measuring is called when the test reads memory statistics with the named function.
 	Measuring func(function string)
-	Control   Control
+	// Changing, if set, gets each path of the machine that the test changes a copy of, or creates.
+	Changing func(path string)
+	Control  Control
 }
 
 // wholeBinary has every package.
@@ -64,6 +66,7 @@ func (p *Process) ExecTest(s TestSetting) error {
 	p.program, p.loopbackFails = true, s.LoopbackFails
 	p.state.Test, p.state.Confined, p.state.NoPreemption = true, simdisk.Supported, s.NoPreemption
 	p.state.Timeout = int64(s.Timeout)
+	p.paused = s.Paused
 	if s.Realistic {
 		p.useRealisticMachine()
 		p.realWork = s.Work
@@ -89,6 +92,7 @@ func (p *Process) ExecTest(s TestSetting) error {
 	}
 	p.state.Panicking = p.testPanic.note
 	p.watchTest(s, s.Timeout+s.Paused)
+	p.files.WatchMachine(s.Changing)
 	if p.files.Confine(); simdisk.Supported {
 		if err := os.Chdir(s.Dir); err != nil {
 			return err

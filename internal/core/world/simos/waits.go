@@ -71,6 +71,8 @@ func goroutineOfHolder(holder hooks.SimHolder) goroutine {
 	return goroutine{ID: holder.ID, Wait: "has returned"}
 }
 
+const staysLocked = " stays locked"
+
 // heldLock follows a wait from holder to holder; see Wait.Lock.
 func heldLock(g goroutine) string {
 	var waiters []int
@@ -87,7 +89,7 @@ func heldLock(g goroutine) string {
 		next := goroutineOfHolder(holder)
 		inside := slices.ContainsFunc(Sources(next.Stack), func(s Source) bool { return s.Function == lockedAt[0].Function })
 		if holder.ID == g.ID || !inside {
-			return "the mutex of " + lockedAt[0].String() + " stays locked"
+			return "the mutex of " + lockedAt[0].String() + staysLocked
 		}
 		waiters, locks, g = append(waiters, g.ID), append(locks, lockedAt[0].String()), next
 	}
