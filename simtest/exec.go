@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/revision"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
@@ -94,6 +95,7 @@ func (w *World) starter(name string, program Program) (start func(*Process) erro
 	if err = cmp.Or(err, folderErr); err != nil {
 		w.refuse(fmt.Errorf("World.Exec(%q): %w", name, err))
 	}
+	rememberSecrets(program.Env)
 	main = program.Main
 	if main == nil {
 		main = image.Main
@@ -242,5 +244,17 @@ func (w *World) isolated(main func(context.Context, *Process) error) func(contex
 	return func(ctx context.Context, p *Process) error {
 		simos.Current().Boot(image, []string{commandName(image.Path)}, env)
 		return main(ctx, p)
+	}
+}
+
+// rememberSecrets masks the secrets of an environment wherever a program prints or stores them. A
+// plain word such as "postgres" is a placeholder, whose mask would garble the output.
+func rememberSecrets(environment []string) {
+	secrets := slices.DeleteFunc(slices.Clone(environment), func(entry string) bool {
+		name, value, _ := strings.Cut(entry, "=")
+		return !redact.IsSecretName(name) || strings.Trim(value, "abcdefghijklmnopqrstuvwxyz") == "" || strings.ContainsAny(value, "@ ")
+	})
+	if len(secrets) > 0 && simos.Available() {
+		simos.Outside(func() { redact.RememberEnvironment(secrets) })
 	}
 }

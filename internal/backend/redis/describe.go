@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/redis/resp"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
@@ -19,7 +20,30 @@ func describeCommand(command []string) string {
 	if slices.Contains(sensitiveCommands, command[0]) {
 		return command[0]
 	}
-	return list(command, quote)
+	shown := slices.Clone(command)
+	// The other commands take further keys, amounts and times after a key.
+	takesValues := strings.Contains(command[0], "SET") || strings.HasPrefix(command[0], "EVAL") || command[0] == "XADD"
+	for i := 2; i < len(command) && takesValues; i++ {
+		name := command[i-1]
+		if strings.HasSuffix(command[0], "SETEX") {
+			name = command[max(1, i-2)]
+		}
+		if isSecretName(name) && (i > 2 || !hasFieldOrTime(command[0])) {
+			shown[i] = redact.Mask
+		}
+	}
+	return list(shown, quote)
+}
+
+// hasFieldOrTime reports whether the argument after a command's key is no value.
+func hasFieldOrTime(name string) bool {
+	return name[0] == 'H' || name[0] == 'X' || name[0] == 'E' || strings.HasSuffix(name, "SETEX")
+}
+
+// isSecretName takes a key or a field, and not a text that merely mentions a secret.
+func isSecretName(name string) bool {
+	const maxName = 100
+	return len(name) <= maxName && !strings.ContainsAny(name, " {\n") && redact.IsSecretName(name)
 }
 
 func list[T any](items []T, show func(T) string) string {
@@ -36,7 +60,8 @@ func list[T any](items []T, show func(T) string) string {
 
 func quote(text string) string {
 	const maxLength = 60
-	if len(text) > maxLength {
+	if len(text) > maxLength { // a timeline could not tell a secret whose end is cut off
+		text = redact.Text(text[:min(len(text), 8*maxLength)])
 		return fmt.Sprintf("%.*q…", maxLength, text)
 	}
 	if text == "" || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
@@ -55,10 +80,30 @@ func describeReply(command []string, value resp.Value) backend.Reply {
 	} else if value.Kind != resp.Null && (value.Kind != resp.Integer || value.Text != "0") {
 		reply.Rows = 1
 	}
+	if isRead := strings.Contains(command[0], "GET"); isRead && !value.Failed() {
+		reply.Text = describeValue(withoutSecrets(command, value))
+	}
 	if slices.Contains(opaqueCommands, command[0]) {
 		reply.Text = "OK"
 	}
 	return reply
+}
+
+// withoutSecrets masks each text of a reply whose key or field is named like a secret.
+func withoutSecrets(command []string, value resp.Value) resp.Value {
+	isAsked := slices.ContainsFunc(command[1:], isSecretName)
+	if value.Kind == resp.Bulk && isAsked {
+		value.Text = redact.Mask
+	}
+	items := value.Items
+	value.Items = slices.Clone(items)
+	for i, item := range items {
+		isNamed := command[0] == "HGETALL" && i%2 == 1 && isSecretName(items[i-1].Text)
+		if item.Kind == resp.Bulk && (isAsked || isNamed) {
+			value.Items[i].Text = redact.Mask
+		}
+	}
+	return value
 }
 
 func describeValue(value resp.Value) string {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
 // Statement is the description of one text.
@@ -105,10 +106,8 @@ func hasSetting(sql string) bool {
 
 var secretWords = []string{"password", "secret", " identified by", " identified with", " identified via"}
 
-var secretColumn = regexp.MustCompile(`(?i)passw|secret|token|api_?key|private_?key|credential`)
-
 // IsSecretColumn reports whether no output may show the values of a column.
-func IsSecretColumn(name string) bool { return secretColumn.MatchString(name) }
+func IsSecretColumn(name string) bool { return redact.IsSecretName(name) }
 
 // Hidden stands for a string that is not shown.
 const Hidden = `"…"`

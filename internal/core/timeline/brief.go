@@ -28,11 +28,11 @@ func Command(c *journal.Command) string {
 	text := strings.TrimSpace(c.Collection + " " + decoded(c.Name))
 	switch backend := faultspec.BackendOf(c.Point); {
 	case backend == faultspec.HTTP:
-		return withHost(withoutControls(text), c.Point)
+		return withHost(withoutControls(withoutSecrets(text)), c.Point)
 	case faultspec.Relayed(c.Point):
-		return abbreviate(c.Name)
+		return abbreviate(withoutSecrets(c.Name))
 	}
-	return text
+	return withoutSecrets(text)
 }
 
 // Brief is Excerpt without the handshakes that succeed, and without an uneventful start-up. That

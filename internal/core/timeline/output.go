@@ -11,7 +11,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
-	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
 // Line is a line of a timeline: the text of an event, or something that a process printed.
@@ -101,7 +100,7 @@ func WriteLines(out io.Writer, j *journal.Journal, lines []Line) error {
 // Printable shortens a line that a program printed, and keeps it from controlling the terminal.
 func Printable(line string) string {
 	line = colors.ReplaceAllString(strings.TrimSpace(line), "")
-	return clip.To(withoutControls(redact.Text(line)), 240)
+	return clip.To(withoutControls(withoutSecrets(line)), 240)
 }
 
 // withoutControls keeps a text on its line.

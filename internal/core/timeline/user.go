@@ -177,9 +177,9 @@ func (s *userView) sentence(event *journal.Event) string {
 	case *journal.Remark:
 		command := s.relayed[event.Task]
 		if command == nil {
-			return withoutControls(data.Text)
+			return withoutControls(withoutSecrets(data.Text))
 		}
-		command.result = data.Text
+		command.result = withoutSecrets(data.Text)
 		if values := s.statements[event.Task].Values; values != "" {
 			command.result += " {" + Printable(values) + "}"
 		}
@@ -205,10 +205,10 @@ func (s *userView) sentence(event *journal.Event) string {
 		}
 	case *journal.Problem:
 		if event.Kind == journal.ErrorReported && strings.HasPrefix(data.Error, "panic: ") { // of any goroutine
-			return "✗ " + data.Error
+			return "✗ " + withoutSecrets(data.Error)
 		}
 		if event.Kind == journal.ErrorReported {
-			return "✗ its main function returns: " + data.Error
+			return "✗ its main function returns: " + withoutSecrets(data.Error)
 		}
 	}
 	return Describe(event)
@@ -257,14 +257,14 @@ func (s *userView) describeWrite(kind journal.Kind, write journal.Change) string
 	case journal.Expired:
 		return fmt.Sprintf("● %s %s expires", write.Collection, write.Key)
 	}
-	return fmt.Sprintf("● %s %s is now %s", write.Collection, write.Key, clip.To(write.Brief(s.start), 200))
+	return fmt.Sprintf("● %s %s is now %s", write.Collection, write.Key, clip.To(withoutSecrets(write.Brief(s.start)), 200))
 }
 
 // result formats the reply that a process received.
 func (s *userView) result(task int, reply *journal.Reply) string {
 	switch number := s.number[task]; {
 	case reply.Error != "":
-		return clip.To(reply.Error, 80)
+		return clip.To(withoutSecrets(reply.Error), 80)
 	case s.relayed[task] != nil && s.relayed[task].stalled >= time.Second:
 		// A client can read a reply at its deadline, and discard it.
 		return fmt.Sprintf("%s, %v late: the client may have timed out", s.relayed[task].result, s.relayed[task].stalled)
