@@ -7,9 +7,8 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
-	"os/signal"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -54,12 +53,18 @@ type watcher struct {
 	log           func(line string)
 	logged        time.Time
 	isInterrupted atomic.Bool
-	// unprinted is set for the table of an application in a test with a -timeout.
-	unprinted *unprinted
+	// unprinted is set for the table of an application.
+	unprinted atomic.Pointer[unprinted]
+	// began is when the Check did. nextHint is how long after that it next says where its time
+	// goes.
+	began    time.Time
+	nextHint time.Duration
+	// over is closed when the test has ended.
+	over chan struct{}
 }
 
 // attach lets the watcher follow and end the table of an application. Explore has no watcher.
-func (w *watcher) attach(filler *crashtable.Filler) (detach func()) {
+func (w *watcher) attach(filler *crashtable.Filler, seen *observations) (detach func()) {
 	filler.IsInterrupted = w.hasInterrupted
 	if w == nil {
 		filler.Status = func(string) {}
@@ -72,11 +77,12 @@ func (w *watcher) attach(filler *crashtable.Filler) (detach func()) {
 	filler.Focus.Only = *focusOnly
 	filler.Print = w.print
 	filler.Status = w.status
-	if !filler.Budget.TestEnds.IsZero() {
-		w.unprinted = printBeforeTimeout(w.test, filler.Budget.TestEnds)
-		filler.Found = w.unprinted.add
-	}
-	return w.catchInterrupt()
+	u := printBeforeTimeout(w.test, filler.Budget.TestEnds)
+	w.unprinted.Store(u)
+	filler.Found = u.add
+	return w.follow(func() string {
+		return strings.TrimSpace(seen.profile.Busiest() + "\n" + filler.Subject.Spent(seen.start.Costliest()))
+	})
 }
 
 func (w *watcher) hasInterrupted() bool { return w != nil && w.isInterrupted.Load() }
@@ -103,26 +109,6 @@ func (w *watcher) status(line string) {
 	}
 }
 
-// catchInterrupt catches one Ctrl-C, so a second one ends the process as usual.
-func (w *watcher) catchInterrupt() (stop func()) {
-	if signal.Ignored(os.Interrupt) {
-		return func() {}
-	}
-	interrupts := make(chan os.Signal, 1)
-	signal.Notify(interrupts, os.Interrupt)
-	stopped := make(chan struct{})
-	go func() {
-		defer signal.Stop(interrupts)
-		select {
-		case <-interrupts:
-			w.isInterrupted.Store(true)
-			time.Sleep(time.Second) // the processes that have started this one forward it too
-		case <-stopped:
-		}
-	}()
-	return func() { close(stopped) }
-}
-
 var (
 	errInterrupted = errors.New("interrupted before any fault was injected")
 	errNoTimeLeft  = errors.New("the test's -timeout is near, and no fault has been injected yet; raise it")
@@ -135,7 +121,9 @@ func (s subject) learn(need *crashtable.NeedsUsual) error {
 	if need.Learn == nil || w == nil {
 		return s.seen.usual.Learn(need, s.run, s.options.Lease, leases)
 	}
-	defer w.catchInterrupt()()
+	s.seen.isLearning.Store(true)
+	defer s.seen.isLearning.Store(false)
+	defer w.follow(s.seen.profile.Busiest)()
 	defer w.status("")
 	s.budget.ReserveForReport()
 	runs := 0
@@ -143,14 +131,17 @@ func (s subject) learn(need *crashtable.NeedsUsual) error {
 	run := func(request runner.Request) (result, error) {
 		runs++
 		w.status(fmt.Sprintf("run %d without faults", runs))
-		switch {
-		case w.hasInterrupted():
+		if s.budget.IsAboutToTimeOut() {
+			ended = errNoTimeLeft
+		} else if !w.hasInterrupted() {
+			ran, err := s.run(request)
+			if !w.hasInterrupted() { // which may have ended the run
+				return ran, err
+			}
+		}
+		if w.hasInterrupted() {
 			startNoOtherTest()
 			ended = errInterrupted
-		case s.budget.IsAboutToTimeOut():
-			ended = errNoTimeLeft
-		default:
-			return s.run(request)
 		}
 		return result{}, ended
 	}

@@ -26,6 +26,7 @@ type observations struct {
 	invariants      atomic.Bool                   // it has some
 	isTable         atomic.Bool                   // it is that of a crash table
 	isApplication   atomic.Bool                   // that is the table of an application
+	isLearning      atomic.Bool                   // its references are being played
 	learning        time.Duration                 // the real time of its runs without faults
 	linksAssertions atomic.Bool                   // a program of World.Exec has some of the SDK's
 	sharing         atomic.Int64                  // the processes of World.Go

@@ -132,7 +132,7 @@ func (o Options) logging(t testing.TB) Options {
 			fmt.Fprintln(t.Output(), line) // t.Log would name a line of this package
 		}
 	}
-	o.watcher = &watcher{test: t.Name(), log: o.log, logged: time.Now()}
+	o.watcher = newWatcher(t, o.log)
 	return o
 }
 

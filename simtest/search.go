@@ -119,7 +119,7 @@ func (h *searcher) fillTable() (afterSearch func()) {
 	}
 	detach := func() {}
 	if h.table.Learn != nil {
-		detach = s.options.watcher.attach(filler)
+		detach = s.options.watcher.attach(filler, s.seen)
 	}
 	filler.Fill()
 	report.answer = filler.Answer

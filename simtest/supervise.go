@@ -197,6 +197,8 @@ func (v *supervisor) tick() {
 	v.profile()
 	took := time.Since(v.began)
 	switch {
+	case v.options.watcher.hasInterrupted() && (!v.Rerun || v.Uncounted) && took > time.Second:
+		v.abandoned = "a run was interrupted, and has no verdict: " + v.describe(v.halt())
 	case sample.Host != "" && v.isStuck(sample):
 		v.withPace(func(p *pace) { p.stuck = sample.Goroutine() })
 		v.stuck = fmt.Sprintf("%s spins: %s computes without end, so virtual time cannot advance%s",
@@ -216,16 +218,17 @@ func (v *supervisor) tick() {
 	}
 }
 
-// profile samples a run of a search.
+// profile samples a run of a search, or a reference of an application.
 func (v *supervisor) profile() {
-	if v.test != nil || v.Rerun || v.options.Plan != "" {
+	isReference := v.seen.isLearning.Load()
+	if v.test != nil || (v.Rerun && !isReference) || v.options.Plan != "" {
 		return
 	}
 	sample := v.monitor.Sample()
 	if sample.Host == crashtable.Observer && v.seen.isTable.Load() {
 		sample = simos.Sample{}
 	}
-	isStart := v.seen.isApplication.Load() && time.Unix(0, v.now).Sub(v.worldStart) < crashtable.StartUp
+	isStart := (isReference || v.seen.isApplication.Load()) && time.Unix(0, v.now).Sub(v.worldStart) < crashtable.StartUp
 	v.seen.profile.Add(sample, isStart)
 	if isStart {
 		v.seen.start.Add(sample.Work())

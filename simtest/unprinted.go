@@ -19,6 +19,7 @@ const lastMoment = time.Second
 
 // unprinted has the findings of an application that have not reached the test's output.
 type unprinted struct {
+	// timer is nil in a test without a -timeout.
 	timer *time.Timer
 	mutex sync.Mutex
 	texts []string
@@ -26,6 +27,9 @@ type unprinted struct {
 
 func printBeforeTimeout(test string, timeout time.Time) *unprinted {
 	u := &unprinted{}
+	if timeout.IsZero() {
+		return u
+	}
 	u.timer = time.AfterFunc(time.Until(timeout)-lastMoment, func() {
 		u.mutex.Lock()
 		defer u.mutex.Unlock()
@@ -34,6 +38,16 @@ func printBeforeTimeout(test string, timeout time.Time) *unprinted {
 		}
 	})
 	return u
+}
+
+// list returns none if u is nil.
+func (u *unprinted) list() []string {
+	if u == nil {
+		return nil
+	}
+	u.mutex.Lock()
+	defer u.mutex.Unlock()
+	return u.texts
 }
 
 func (u *unprinted) add(texts ...string) {
@@ -51,7 +65,7 @@ func (u *unprinted) replace(texts []string) {
 // noteUnprinted replaces the lines of single runs by the findings, before those are traced.
 func (s *worldSearch) noteUnprinted() {
 	options := s.report.searched.options
-	u, table := options.watcher.unprinted, s.report.CrashTable
+	u, table := options.watcher.unprinted.Load(), s.report.CrashTable
 	if u == nil || table == nil {
 		return
 	}
@@ -68,8 +82,8 @@ func (s *worldSearch) noteUnprinted() {
 // notePrinted is called once the findings are logged. Without -v the timer keeps running, since the
 // log waits for the test's cleanups and its parents, and nothing tells us when those have ended.
 func (s *worldSearch) notePrinted() {
-	u := s.report.searched.options.watcher.unprinted
-	if u != nil && testing.Testing() && testing.Verbose() {
+	u := s.report.searched.options.watcher.unprinted.Load()
+	if u != nil && u.timer != nil && testing.Testing() && testing.Verbose() {
 		u.timer.Stop()
 	}
 }

@@ -54,6 +54,31 @@ func (p *Profile) Add(sample simos.Sample, isStart bool) {
 	}
 }
 
+// Busiest names the line of the user's code that has the most samples so far, or returns "".
+func (p *Profile) Busiest() string {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	var text string
+	most := 0
+	for _, name := range slices.Sorted(maps.Keys(p.goroutines)) {
+		spot := p.goroutines[name]
+		if spot.samples <= most {
+			continue
+		}
+		most = spot.samples
+		where := spot.host
+		if 2*spot.starting > spot.samples {
+			where = "the start of " + spot.host
+		}
+		text = fmt.Sprintf("time: %d%% in %s, mostly at %s", 100*spot.samples/p.samples, where, spot.busiestLine())
+	}
+	return text
+}
+
+func (s *hotSpot) busiestLine() string {
+	return slices.MaxFunc(slices.Sorted(maps.Keys(s.lines)), func(a, b string) int { return s.lines[a] - s.lines[b] })
+}
+
 // Costliest describes the goroutine that has most of the samples, if they cover a good part of the
 // budget. Otherwise it returns "". tick is the time between two samples.
 func (p *Profile) Costliest(budget, tick time.Duration) string {
@@ -67,7 +92,7 @@ func (p *Profile) Costliest(budget, tick time.Duration) string {
 			return fmt.Sprintf("slow runs have spent %d%% of their time hashing passwords in %s. "+
 				"Lower the cost of the hash, or store a user whose hash has the lowest", 100*spot.hashing/p.samples, spot.host)
 		}
-		line := slices.MaxFunc(slices.Sorted(maps.Keys(spot.lines)), func(a, b string) int { return spot.lines[a] - spot.lines[b] })
+		line := spot.busiestLine()
 		if line == (simos.Sample{}).Line() { // such as the engine's work, which the user cannot change
 			continue
 		}

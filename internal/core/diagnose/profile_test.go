@@ -25,3 +25,16 @@ func TestSlowStartIsNotTakenForASpin(t *testing.T) {
 		}
 	}
 }
+
+func TestBusiestNamesTheLineWithTheMostSamples(t *testing.T) {
+	p := &Profile{samples: 100, goroutines: map[string]*hotSpot{
+		"a poll":     {host: "worker", samples: 20, lines: map[string]int{"poll.go:9": 20}},
+		"its server": {host: "api", samples: 70, starting: 60, lines: map[string]int{"models.go:31": 50, "main.go:12": 20}},
+	}}
+	if got, want := p.Busiest(), "time: 70% in the start of api, mostly at models.go:31"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+	if got := new(Profile).Busiest(); got != "" {
+		t.Errorf("without a sample: %q", got)
+	}
+}
