@@ -58,7 +58,7 @@ type (
 	//	Severity       string   // its class: what the client was told, which ranks it
 	//	IsMinor        bool     // findings of that class seldom need a fix
 	//	Harms, Causes  []string // the differences of its plainest run, and the causes of all runs
-	//	Known          string   // records it as a bug, in Service.Known or the file
+	//	Known          string   // the lines that record it as a bug, in Service.Known or the file
 	//	Approved       []string // say that it is harmless, in Service.Approved or the file
 	//	IsKnown        bool     // without it, the finding fails the test
 	//	FullPlan       string   // the plainest plan that shows it

@@ -202,9 +202,9 @@ func withFile(t *testing.T, text string) string {
 
 func TestLineWithoutACauseIsNarrowedInItsPlace(t *testing.T) {
 	path := withFile(t, "# Why.\napprove "+repeatedMail+" # so\nignore redis:order:*\n")
-	mustContain(t, printed(t, only(faults.Crash), mailsFirst), "passed: ", "These lines are narrower:\napprove "+repeatedMail+" when: no fault\n", "FENCEPOST_APPROVE=1 writes them")
+	mustContain(t, printed(t, only(faults.Crash), ignoring(mailsFirst, "redis:cache:*")), "passed: ", "These lines are narrower:\napprove "+repeatedMail+" when: no fault\n", "FENCEPOST_APPROVE=1 writes them")
 	t.Setenv("FENCEPOST_APPROVE", "1")
-	printed(t, only(faults.Crash), mailsFirst)
+	printed(t, only(faults.Crash), ignoring(mailsFirst, "redis:cache:*"))
 	got, err := os.ReadFile(path)
 	if want := "# Why.\napprove " + repeatedMail + " when: no fault # so\nignore redis:order:*\n"; string(got) != want {
 		t.Errorf("got %q, want %q: %v", got, want, err)
@@ -225,7 +225,7 @@ func TestApprovingAccusesNothingOfNotReplaying(t *testing.T) {
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "all")
 	for _, want := range []string{"were added to", "passed: "} {
 		r := &recorder{TB: t}
-		servicetest.Check(r, only(faults.Crash), mailsFirst)
+		servicetest.Check(r, only(faults.Crash), ignoring(mailsFirst, "redis:cache:*"))
 		mustContain(t, r.text.String(), want)
 		if strings.Contains(r.text.String(), "does not recur") {
 			t.Error(r.text.String())

@@ -35,9 +35,9 @@
 // the step and the effect with which they begin.
 //
 // The state has the rows and the schema of PostgreSQL and SQLite, the documents of
-// MongoDB, the Redis keys that do not expire, the records of Kafka, the mails, the calls to outside
-// hosts, and whether each request was accepted. Memory, headers and the bodies of answers are not
-// part of it.
+// MongoDB, the keys of Redis, the records of Kafka, the files, the mails, the calls to outside
+// hosts, and whether each request was accepted. Memory and headers are not part of it. If stored
+// data cannot be compared, the test names it, and passes only in part unless it ignores that data.
 //
 // The references are runs without faults that send each request once, to one replica of each
 // program. Requests have one for each order, and a run is compared with those that its client has

@@ -107,7 +107,8 @@ func TestLateTryThatTakesAVoteBackIsAPlainRepeat(t *testing.T) {
 	}
 	slices.Sort(names)
 	want := []string{
-		"a repeat of POST /page-up affects redis:votes; a repeat of POST /post-down affects redis:votes; a repeat of POST /post-up affects redis:votes",
+		"a repeat of POST /page-up affects redis:votes; a repeat of POST /post-down affects redis:votes",
+		"a repeat of POST /post-up affects redis:votes", // its late copy also undoes the later vote
 	}
 	if !slices.Equal(names, want) {
 		t.Errorf("%q", names)

@@ -112,7 +112,7 @@ var (
 		return mail("")
 	}, "/pay")
 	mailsFirst = onRedis(func(db *redis.Client, r *http.Request) error {
-		db.Set(r.Context(), rand.Text(), "a cache", time.Hour)
+		db.Set(r.Context(), "cache:"+rand.Text(), "a cache", time.Hour)
 		return errors.Join(mail("7"), db.Set(r.Context(), "order:7", "paid", 0).Err())
 	}, "/pay")
 )
@@ -324,7 +324,7 @@ func TestOutcomeFailsUntilItsFileApprovesIt(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		r := &recorder{TB: t}
-		servicetest.Check(r, only(faults.Crash), mailsFirst)
+		servicetest.Check(r, only(faults.Crash), ignoring(mailsFirst, "redis:cache:*"))
 		mustContain(t, r.text.String(), want)
 	}
 	t.Setenv("FENCEPOST_KEEP", "1")

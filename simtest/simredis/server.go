@@ -69,8 +69,7 @@ func attach(w *simtest.World, store *redis.Store, options Options) *Instance {
 	store.Attach(w.Stores(), address, options.Failover)
 	host, port, _ := net.SplitHostPort(address) // Attach has checked it
 	instance := &Instance{store, host, port}
-	keys := keyspace{instance, map[string]bool{}}
-	w.Stores().Lists(state.Store{Name: "Redis at " + address, List: keys.list, Unlisted: keys.unlisted, Evict: instance.evict})
+	w.Stores().Lists(state.Store{Name: "Redis at " + address, List: instance.list, Evict: instance.evict})
 	return instance
 }
 

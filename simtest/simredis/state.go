@@ -1,12 +1,14 @@
 package simredis
 
-// The lasting keys of a run, for package servicetest.
+// The keys of a run, for package servicetest.
 
 import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
@@ -41,34 +43,20 @@ func (l *lister) eachKey(visit func(key string)) {
 	}
 }
 
-// keyspace is the state of a server.
-type keyspace struct {
-	server *Instance
-	// expiring has the keys that some listing has left out.
-	expiring map[string]bool
-}
-
-func (k keyspace) list() ([]state.Record, error) {
-	l := &lister{server: k.server}
+func (r *Instance) list() ([]state.Record, error) {
+	l := &lister{server: r}
 	l.eachKey(func(key string) {
-		if slices.Equal(l.do("PTTL", key), []string{"-1"}) {
-			l.addKey(key)
-		} else {
-			k.expiring[key] = true
+		first := len(l.records)
+		left, _ := strconv.Atoi(strings.Join(l.do("PTTL", key), "")) // negative without an expiry
+		l.addKey(key)
+		for i := first; i < len(l.records) && left >= 0; i++ {
+			l.records[i].TTL = time.Duration(max(1, left)) * time.Millisecond
 		}
 	})
 	if len(l.records) > state.MaxRecords {
 		return nil, state.ErrTooLarge
 	}
 	return l.records, l.err
-}
-
-func (k keyspace) unlisted() (names []string) {
-	for key := range k.expiring {
-		names = append(names, "redis:"+state.General(key)+state.Expires)
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
 }
 
 // evict ignores an error, which the listing at the end of the run reports.

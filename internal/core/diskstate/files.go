@@ -1,7 +1,7 @@
 package diskstate
 
-// The files that programs write as a whole, such as uploads. The bytes of a log or of a database
-// depend on the history of the writes, so those are only named.
+// The plain files that programs write, such as uploads and ledgers. The bytes of a log or of a
+// database depend on the history of the writes, so those are only named.
 
 import (
 	"crypto/sha256"
@@ -26,8 +26,8 @@ type Files struct {
 	// isOwn reports whether a host is one of the application's.
 	isOwn     func(host string) bool
 	isLearned bool
-	// skipped holds the patterns of files that are never compared, because no step changes them, a
-	// program keeps them open, or they belong to a database.
+	// skipped holds the patterns of files that are never compared, because no step changes them, or
+	// because they are a log or belong to a database.
 	skipped map[string]bool
 	// usual holds the patterns of all files that the first run has listed.
 	usual map[string]bool
@@ -77,6 +77,22 @@ func (f *Files) Filter(records []state.Record) []state.Record {
 // transient matches the usual names of logs, of temporary files and of caches.
 var transient = regexp.MustCompile(`(?i)(^|/)(logs?|\.?cache)/|(^|/)te?mp/[^/]+$|(^|/)\.[^/]+$|\.(log|te?mp|part|partial|lock|pid|swp)([-_.\d]|$)|~$`)
 
+// logLine matches the start of a line from package log or slog, or from a logger like those.
+var logLine = regexp.MustCompile(`^\[?\d{4}[/-]\d\d[/-]\d\d[T ]\d\d:\d\d[\d:.Z+-]*\]?\s|\b(level|lvl|severity)"?[=:]|\b(DEBUG|INFO|WARN|ERROR)\b`)
+
+var logName = regexp.MustCompile(`(?i)(^|[^a-z])(logs?|out|output|stdout|stderr|access|debug|trace|errors?)($|[^a-z])`)
+
+// isLog takes a file that stays open. It is one if each start empties it, or by its name or its
+// first line.
+func isLog(file simdisk.Listed) bool {
+	if !file.IsAppended || transient.MatchString(file.Name) || logName.MatchString(path.Base(file.Name)) {
+		return true
+	}
+	record, err := recordOf(file)
+	first, _, _ := strings.Cut(record.Get(state.ContentField), "\n")
+	return err != nil || logLine.MatchString(first)
+}
+
 // compared takes the files that are no part of a SQLite database.
 func (f *Files) compared(all []simdisk.Listed) []simdisk.Listed {
 	type folder struct{ host, name string }
@@ -91,7 +107,7 @@ func (f *Files) compared(all []simdisk.Listed) []simdisk.Listed {
 	for _, file := range all {
 		source := sourceOf(file)
 		inStore := ofStore[folder{file.Host, path.Dir(file.Name)}] && !f.usual[source]
-		if !f.isLearned && (file.IsOpen || inStore) {
+		if !f.isLearned && (inStore || (file.IsOpen && isLog(file))) {
 			f.skipped[source] = true
 		}
 		isLeftOut := f.isOfOthers(file) || inStore || f.skipped[source] || f.isDatabase(file) || f.isScratch(file)

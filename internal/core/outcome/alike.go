@@ -42,7 +42,7 @@ func (c *comparison) amongAlike() []change {
 			all = append(all, referenceChange(s, wanted, have))
 		}
 	}
-	return append(all, c.orderChanges()...)
+	return slices.Concat(all, c.orderChanges(), c.arrayChanges())
 }
 
 func wordsIn(s *Snapshot, was map[string]string) words {
@@ -113,12 +113,14 @@ func (w words) targets() map[spot][]spot {
 	return targets
 }
 
+// ownership is higher for a column that is likelier to name its record, and negative for any other.
+func (c column) ownership() int {
+	return slices.Index([]string{state.KeyField, "uuid", "_id", "id"}, c.path)
+}
+
 // compareSpots puts the likeliest owner of an ID first.
 func compareSpots(a, b spot) int {
-	rank := func(s spot) int {
-		return -slices.Index([]string{state.KeyField, "uuid", "_id", "id"}, s.path)
-	}
-	return cmp.Or(rank(a)-rank(b), strings.Compare(a.source, b.source), strings.Compare(a.path, b.path),
+	return cmp.Or(b.ownership()-a.ownership(), strings.Compare(a.source, b.source), strings.Compare(a.path, b.path),
 		strings.Compare(a.record, b.record), strings.Compare(a.where, b.where))
 }
 

@@ -75,8 +75,15 @@ func (a *Approvals) Parse(text string) error {
 	return nil
 }
 
-// Add is Parse for one line that is not from the file.
-func (a *Approvals) Add(verb, rest string) error { return a.add(&line{verb: verb, rest: rest}) }
+// Add is Parse for lines that are not from the file, and lack their verb.
+func (a *Approvals) Add(verb, lines string) error {
+	for rest := range strings.SplitSeq(strings.TrimSpace(lines), "\n") {
+		if err := a.add(&line{verb: verb, rest: rest}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 func (a *Approvals) add(l *line) error {
 	switch {

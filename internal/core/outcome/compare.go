@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"hash/fnv"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -56,7 +57,11 @@ func (c *comparison) ofSource(lacking, surplus []*thing) (all []Difference) {
 	example := slices.Concat(lacking, surplus)[0].text
 	of := cmp.Or(c.want.classes[example], c.got.classes[example]).shaped
 	if of.kind == state.Answer && len(surplus) > 0 {
-		return []Difference{of.difference(OtherAnswer, surplus[0].fields[answerField])}
+		d := of.difference(OtherAnswer, surplus[0].fields[answerField])
+		if len(lacking) > 0 && lacking[0].fields[answerField] != (Answer{IsAccepted: true}).String() {
+			d = d.Because("in the reference it " + lacking[0].fields[answerField])
+		}
+		return []Difference{d}
 	}
 	if of.kind == state.Answer {
 		return []Difference{of.difference(NotSent)}
@@ -73,9 +78,20 @@ func (c *comparison) ofSource(lacking, surplus []*thing) (all []Difference) {
 	}
 	paired := pairer{}.pair(lacking, surplus)
 	for _, pair := range paired.changed {
-		c.was[pair[1].text] = pair[0].text
-		all = append(all, changeOf(Record{Noun: of.kind, Was: pair[0].sum(), Is: pair[1].sum()}, c.changes(of.source, pair, false)...))
+		switch want, got := pair[0], pair[1]; {
+		case want.ttl > 0 && got.ttl == 0:
+			extra = append(extra, got)
+		case want.ttl == 0 && got.ttl > 0:
+			paired.missing = append(paired.missing, want)
+		default:
+			c.was[got.text] = want.text
+			if changes := c.changes(of.source, pair, false); of.kind != state.Call || !onlyAddCredentials(changes) {
+				all = append(all, changeOf(Record{Noun: of.kind, Was: want.sum(), Is: got.sum(), Expires: got.ttl > 0}, changes...))
+			}
+		}
 	}
+	paired.missing = slices.DeleteFunc(paired.missing, c.mayHaveExpired)
+	paired.extra = slices.DeleteFunc(paired.extra, c.isLeftover)
 	if len(paired.missing) > 0 {
 		all = append(all, c.missing(of, paired.missing))
 	}
@@ -83,6 +99,14 @@ func (c *comparison) ofSource(lacking, surplus []*thing) (all []Difference) {
 		all = append(all, c.extra(of, t))
 	}
 	return all
+}
+
+var credentialName = regexp.MustCompile(`(?i)^(client_(id|secret|assertion\w*)|api_?key|access_token)$`)
+
+// onlyAddCredentials reports whether a call has its credentials in its body, where the reference
+// has them in a header, which is not compared. x/oauth2 tries that after a host has refused a call.
+func onlyAddCredentials(changes []change) bool {
+	return !slices.ContainsFunc(changes, func(c change) bool { return c.kind != IsSet || !credentialName.MatchString(c.path) })
 }
 
 // difference returns one about records of this source.
@@ -116,7 +140,7 @@ func (c *comparison) missing(of *shaped, lost []*thing) (d Difference) {
 	}
 	d.Diff = c.diffOfRecords("-", of.source, lost)
 	for _, t := range lost {
-		d.Records = append(d.Records, Record{Noun: of.kind, Was: t.sum(), Words: c.allWordsOf(of.source, t)})
+		d.Records = append(d.Records, Record{Noun: of.kind, Was: t.sum(), Words: c.allWordsOf(of.source, t), Expires: t.ttl > 0})
 	}
 	return d
 }
@@ -161,8 +185,8 @@ func (c *comparison) extra(of *shaped, t *thing) (d Difference) {
 		d.Class = Doubled
 	}
 	d.Diff = c.diffOfRecords("+", of.source, []*thing{t})
-	d.Records = []Record{{Noun: of.kind, Is: t.sum(), Words: c.allWordsOf(of.source, t)}}
-	if d.Kind == HasAnother && of.kind == state.Element { // the reference may have the same key, with an expiry
+	d.Records = []Record{{Noun: of.kind, Is: t.sum(), Words: c.allWordsOf(of.source, t), Expires: t.ttl > 0}}
+	if d.Kind == HasAnother && of.kind == state.Element && t.ttl == 0 { // the reference may have the same key, with an expiry
 		return d.Because("it never expires")
 	}
 	return d

@@ -12,6 +12,7 @@ import (
 	"mime/multipart"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -22,8 +23,12 @@ import (
 // such as "items.count". A null is absent.
 type thing struct {
 	fields map[string]string
-	// lists have no order. JSON does give them one, but programs often fill them from a map.
-	lists map[string][]*thing
+	// lists have no order in the text, since programs often fill them from a map. arrays has the
+	// paths of those that are stored in an order, which is compared apart.
+	lists  map[string][]*thing
+	arrays set
+	// ttl is state.Record.TTL.
+	ttl time.Duration
 	// text is the same for equal things. Only those in canonical form have one.
 	text string
 }
@@ -78,6 +83,7 @@ type decoder struct {
 
 func (d decoder) record(r state.Record) *thing {
 	t := newThing()
+	t.ttl = r.TTL
 	for _, value := range r.Values {
 		into, path := t, ""
 		if value.Name != "" {
@@ -166,6 +172,10 @@ func (d decoder) json(t *thing, path string, value json.RawMessage) {
 		if path == "" {
 			path = wholeValue
 		}
+		if t.arrays == nil {
+			t.arrays = set{}
+		}
+		t.arrays[path] = true
 		for _, element := range array {
 			d.json(t.addItem(path), path, element)
 		}

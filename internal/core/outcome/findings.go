@@ -19,6 +19,8 @@ type Finding struct {
 	Causes []Cause
 	// Sightings has the one that matters most first.
 	Sightings []Sighting
+	// harmed has the tables and fields that some finding of the same table is about.
+	harmed []string
 }
 
 // Sighting is the part of one verdict that belongs to a finding.
@@ -102,8 +104,10 @@ func Group(verdicts []*Verdict) (all []*Finding) {
 			findings[at].add(index, v, i)
 		}
 	}
+	harmed := harmedIn(all)
 	for _, f := range all {
 		f.finish()
+		f.harmed = harmed
 	}
 	slices.SortFunc(all, func(a, b *Finding) int {
 		return cmp.Or(cmp.Compare(b.Status, a.Status), worseFirst(a.Sightings[0], b.Sightings[0]), compareOrigins(a.Origins[0], b.Origins[0]))
@@ -203,18 +207,41 @@ func (f *Finding) finish() {
 
 func (f *Finding) isOfPlainRepeats() bool { return f.Sightings[0].Symptoms()[0].IsPlainRepeat() }
 
-// KnownLine records the finding as a bug. It lacks the verb.
+// KnownLine records the finding as a bug. Origins whose causes differ get lines of their own, so
+// that none is accepted under the causes of another. The lines lack the verb.
 func (f *Finding) KnownLine() string {
 	if f.isOfPlainRepeats() {
 		return PlainRepeats
 	}
-	var causes []Cause
-	for _, cause := range f.Causes {
+	var lines []string
+	origins := map[string][]Origin{}
+	for _, origin := range f.Origins {
+		causes := f.causesOf(origin)
+		lines = withOnce(lines, causes)
+		origins[causes] = append(origins[causes], origin)
+	}
+	for i, causes := range lines {
+		lines[i] = NameOf(origins[causes]) + when + causes
+	}
+	return strings.Join(lines, "\n")
+}
+
+// causesOf returns what follows "when:" in the known line of an origin.
+func (f *Finding) causesOf(origin Origin) string {
+	var all, causes []Cause
+	for _, s := range f.Sightings {
+		s.symptoms = slices.DeleteFunc(slices.Clone(s.symptoms), func(i int) bool { return s.verdict.Symptoms[i].Origin != origin })
+		if len(s.symptoms) > 0 {
+			all = append(all, s.Cause())
+		}
+	}
+	slices.SortFunc(all, Cause.Compare)
+	for _, cause := range all {
 		if !slices.ContainsFunc(causes, cause.isAsRareAs) {
 			causes = append(causes, Cause{Kind: cause.Kind})
 		}
 	}
-	return NameOf(f.Origins) + when + strings.Join(namesOf(causes), orRarer+", ") + orRarer
+	return strings.Join(namesOf(causes), orRarer+", ") + orRarer
 }
 
 // RecordedAs returns the user's known lines that cover the finding, without their verb.

@@ -43,6 +43,8 @@ type Form struct {
 	unchecked map[column]bool
 	// shuffled has the columns whose words have no order. One without a path is a list of Redis.
 	shuffled map[column]bool
+	// ordered has the arrays whose order is compared.
+	ordered map[column]bool
 	// uncommon has the names of the columns that a [Common] leaves out.
 	uncommon set
 	// known has records that every run leaves, by rawText. Most of a large state is of that kind.
@@ -70,6 +72,8 @@ type shaped struct {
 	source string
 	// replaced has the IDs and the times that its text lacks.
 	replaced []replaced
+	// sequences has the order of each array, which its text lacks too.
+	sequences []sequence
 }
 
 // replaced is a word that a mark stands for.
@@ -104,8 +108,9 @@ type Snapshot struct {
 type class struct {
 	*shaped
 	count int
-	// replaced is that of all its records.
-	replaced []replaced
+	// replaced and sequences are those of all its records.
+	replaced  []replaced
+	sequences []sequence
 }
 
 // list is a key whose elements have an order.
@@ -140,6 +145,7 @@ func (s *Snapshot) add(record *shaped) {
 	}
 	c.count++
 	c.replaced = append(c.replaced, record.replaced...)
+	c.sequences = append(c.sequences, record.sequences...)
 }
 
 // Equal reports whether two snapshots have the same records, whatever their IDs and times.
@@ -161,6 +167,9 @@ func (s *Snapshot) IsAmong(others []*Snapshot) bool {
 func rawText(r state.Record) string {
 	var text strings.Builder
 	text.WriteString(r.Source)
+	if r.TTL > 0 {
+		text.WriteString(expires)
+	}
 	for _, value := range r.Values {
 		text.WriteString("\x00" + value.Name + "\x00")
 		text.WriteString(value.Text)
@@ -174,19 +183,24 @@ type normalizer struct {
 	source string
 	// leftOut remembers which columns are ignored, since matching patterns is slow. It may be nil.
 	leftOut map[column]bool
+	// sequences collects those of the record.
+	sequences *[]sequence
 }
 
 // canonical returns nil for a record that is not compared.
 func (f *Form) canonical(r state.Record, leftOut map[column]bool) *shaped {
 	d := f.decoder(r)
-	n := normalizer{Form: f, source: d.source, leftOut: leftOut}
+	n := normalizer{Form: f, source: d.source, leftOut: leftOut, sequences: new([]sequence)}
 	if n.ignores("") || f.unchecked[column{source: d.source}] {
 		return nil
 	}
 	t := d.record(r)
 	words := n.normalize(t)
 	t.text = d.source + t.text
-	return &shaped{thing: t, kind: r.Kind, source: d.source, replaced: words}
+	if t.ttl > 0 {
+		t.text += expires
+	}
+	return &shaped{thing: t, kind: r.Kind, source: d.source, replaced: words, sequences: *n.sequences}
 }
 
 func (n normalizer) ignores(path string) bool {
@@ -226,6 +240,9 @@ func (n normalizer) normalize(t *thing) (all []replaced) {
 				word.where = item.text + word.where
 				all = append(all, word)
 			}
+		}
+		if t.arrays[path] {
+			n.noteSequence(path, items)
 		}
 		slices.SortFunc(items, func(a, b *thing) int { return strings.Compare(a.text, b.text) })
 		text.WriteString("\x00" + path + "[")
@@ -295,6 +312,17 @@ func (s *slot) read(word string) (found replaced, ok bool) {
 		return found, !isZero(core) && !isPlaceholder
 	}
 	return found, true
+}
+
+// SourceOf returns the source of a record as differences name it.
+func (f *Form) SourceOf(r state.Record) string { return f.sources.general(r.Source) }
+
+// Sum identifies a record as Record.Is does. It is 0 for one that is not compared.
+func (f *Form) Sum(r state.Record) uint64 {
+	if record := f.canonical(r, nil); record != nil {
+		return record.sum()
+	}
+	return 0
 }
 
 // Normalized lists the columns that have IDs, those that have times, and those that are not

@@ -66,6 +66,8 @@ const (
 	NoAnswer
 	OtherReply
 	Announces
+	WrongAnswer
+	NotReplaced
 )
 
 // wording is a row of the table.
@@ -102,6 +104,7 @@ var wordings = [...]wording{
 	RefusedForLong: {class: Changed, format: "is refused for long"},
 	NeedsCache:     {class: Changed, format: "gets another answer without the cache"},
 	Announces:      {class: Failed, format: "announces a write to %s that is rolled back", details: []string{`\S+`}},
+	WrongAnswer:    {class: Changed, format: "is answered with another %s", details: []string{`\S+`}},
 	OtherReply:     {class: Changed, subject: "an answer", format: "differs in %s", details: []string{`\S+`}},
 
 	CallMissing:  {class: Missing, format: "is missing%s%s", details: []string{`( once| several times)?`, wordsPattern}},
@@ -121,6 +124,7 @@ var wordings = [...]wording{
 	Lower:        {class: Changed, format: "is lower"},
 	Later:        {class: Changed, format: "is later"},
 	Earlier:      {class: Changed, format: "is earlier"},
+	NotReplaced:  {class: Missing, format: "keeps its old value"},
 	OtherValue:   {class: Changed, format: "has another value"},
 	OtherOrder:   {class: Changed, format: "is in another order"},
 	OtherTarget:  {class: Changed, format: "refers to another record"},

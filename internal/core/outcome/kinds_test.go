@@ -10,7 +10,7 @@ func TestEachKindParsesAsItIsPrinted(t *testing.T) {
 		FlowFails: {` with "no order"`, " after GET /orders"}, OtherAnswer: {Answer{Refusal: 409}.String()}, CallMissing: {" once"},
 		Lacks: record, HasLost: record, Repeats: record, HasAnother: record,
 		OtherWord: {`"new"`, "false"}, Matches: {"users.id"}, DoesNotMatch: {"users.id"}, OtherReply: {"body.position"},
-		Announces: {"users"},
+		Announces: {"users"}, WrongAnswer: {"body.cents"},
 	}
 	for kind := NotSettled; int(kind) < len(wordings); kind++ {
 		if line := kind.Of("orders.status", details[kind]...).Line; parseKind(line) != kind {

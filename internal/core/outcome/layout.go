@@ -4,7 +4,9 @@ package outcome
 // columns hold plain bytes.
 
 import (
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -68,12 +70,41 @@ func (n *names) learn(runs []set) {
 			patterns[i][n.pattern(name)] = true
 		}
 	}
-	for pattern := range inAll(patterns) {
-		if strings.Contains(pattern, "*") {
-			n.patterns[pattern] = true
+	common := inAll(patterns)
+	for _, ofRun := range patterns {
+		for pattern := range ofRun {
+			if strings.Contains(pattern, "*") && (common[pattern] || coversAll(pattern, patterns)) {
+				n.patterns[pattern] = true
+			}
 		}
 	}
 }
+
+// coversAll reports whether a pattern stands for a name of each run.
+func coversAll(pattern string, runs []set) bool {
+	return !slices.ContainsFunc(runs, func(run set) bool {
+		return !slices.ContainsFunc(slices.Collect(maps.Keys(run)), func(other string) bool { return covers(pattern, other) })
+	})
+}
+
+// covers reports whether another pattern has only further pieces of a random value in the place of
+// each *. Signs such as those of base64 cut that value into pieces, which may even look like words.
+func covers(pattern, other string) bool {
+	start, rest, hasStar := strings.Cut(pattern, "*")
+	other, ok := strings.CutPrefix(other, start)
+	if !hasStar || !ok {
+		return ok && other == ""
+	}
+	for end := 1; end <= len(other) && other[end-1] != ':'; end++ {
+		if piece := other[:end]; strings.Contains(piece, "*") && !longWord.MatchString(piece) && covers(rest, other[end:]) {
+			return true
+		}
+	}
+	return false
+}
+
+// longWord matches a word of every run that a random value is unlikely to have by chance.
+var longWord = regexp.MustCompile(`[\pL\d]{3}`)
 
 func newNames() *names { return &names{words: set{}, patterns: set{}} }
 
@@ -94,8 +125,14 @@ func (n *names) general(name string) string {
 	if n == nil || len(n.patterns) == 0 {
 		return name
 	}
-	if pattern := n.pattern(name); n.patterns[pattern] {
-		return pattern
+	own := n.pattern(name)
+	if n.patterns[own] {
+		return own
+	}
+	for _, pattern := range slices.Sorted(maps.Keys(n.patterns)) {
+		if covers(pattern, own) {
+			return pattern
+		}
 	}
 	return name
 }

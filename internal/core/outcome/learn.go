@@ -34,10 +34,13 @@ type Sample struct {
 
 // Reference is what one workload leaves without faults.
 type Reference struct {
-	// Ends has the state of the plain run, and then each other one that a race can lead to.
+	// Ends has the state of the plain run, and then each other one that some run has left.
 	Ends []*Snapshot
-	// Races has how each of those differs from the first.
+	// Races has how those differ from the first that only another schedule has led to. The first
+	// run is their control, since it has the same random numbers and the same clock.
 	Races []Outcome
+	// Varying has the sources in which the others differ from the first.
+	Varying []string
 }
 
 // workload has the runs of one, the plain one first.
@@ -378,13 +381,20 @@ func (f *Form) referenceOf(w *workload) Reference {
 		listing := run.Listing
 		listing.Records = run.whole
 		end := f.Apply(listing)
-		if slices.ContainsFunc(r.Ends, func(known *Snapshot) bool { return len(f.Compare(nil, known, end)) == 0 }) {
-			continue
+		isNew := !slices.ContainsFunc(r.Ends, func(known *Snapshot) bool { return len(f.Compare(nil, known, end)) == 0 })
+		if isNew {
+			r.Ends = append(r.Ends, end)
 		}
-		if len(r.Ends) > 0 {
-			r.Races = append(r.Races, f.Compare(nil, r.Ends[0], end))
+		differences := f.Compare(nil, r.Ends[0], end)
+		isKnown := func(race Outcome) bool { return race.Line() == differences.Line() }
+		switch {
+		case run.Axis != Schedule:
+			r.Varying = append(r.Varying, differences.Subjects()...)
+		case len(differences) > 0 && !slices.ContainsFunc(r.Races, isKnown):
+			r.Races = append(r.Races, differences)
 		}
-		r.Ends = append(r.Ends, end)
 	}
+	raced := slices.Concat(r.Races...).Subjects()
+	r.Varying = slices.DeleteFunc(r.Varying, func(source string) bool { return slices.Contains(raced, source) })
 	return r
 }

@@ -51,6 +51,8 @@ type Difference struct {
 	Anomaly Anomaly `json:",omitempty"`
 	// HasWork says that a second success stands for differences in the work too.
 	HasWork bool `json:",omitempty"`
+	// StandsFor has the result of Names for those differences.
+	StandsFor []string `json:",omitempty"`
 	// IsOfHang says that the run has a request that never gets an answer. Diff says why.
 	IsOfHang bool `json:",omitempty"`
 }
@@ -74,6 +76,8 @@ type Record struct {
 	IsTally bool `json:",omitempty"`
 	// IsShorter says that one of them has a lower number, or only the start of its text.
 	IsShorter bool `json:",omitempty"`
+	// Expires says that the record has a TTL.
+	Expires bool `json:",omitempty"`
 	// Words are those of a record that is missing or extra, such as `status "failed"`.
 	Words []string
 	// ByField has each of Fields on its own.
@@ -98,6 +102,20 @@ func (r Record) IsExtra() bool { return r.Was == 0 && r.Is != 0 }
 func (d Difference) IsNote() bool {
 	isOther := func(r Record) bool { return !r.IsTally }
 	return state.IsLog(d.Source) || (len(d.Records) > 0 && !slices.ContainsFunc(d.Records, isOther))
+}
+
+// Names lists the fields that a difference is about, or its source if whole records differ.
+func (d Difference) Names() []string {
+	names := slices.Clone(d.StandsFor)
+	for _, r := range d.Records {
+		if len(r.Fields) == 0 {
+			names = withOnce(names, d.Source)
+		}
+		for _, path := range r.Fields {
+			names = withOnce(names, strings.TrimSuffix(column{d.Source, path}.String(), anyItems))
+		}
+	}
+	return names
 }
 
 // Outcome is all differences of a run, in order. It is empty for the reference itself.

@@ -150,6 +150,16 @@ func (f *Form) changed(c column, want, got string, hasNull bool) change {
 	return result
 }
 
+// BothValues shows a field as the reference has it and as the run does, unless it may be a secret.
+func BothValues(source, path, want, got string) []string {
+	c := column{source, path}
+	if c.isSecret() {
+		return nil
+	}
+	want, got = aroundDifference(redact.Text(want), redact.Text(got))
+	return []string{"- " + c.String() + ": " + shown(want, false), "+ " + c.String() + ": " + shown(got, false)}
+}
+
 // emptied is the change from null to an empty text, or else the reverse.
 func emptied(c column, toText bool) change {
 	want, got := `""`, "null"

@@ -12,8 +12,7 @@ import (
 // Store is a server whose data can be listed. Only Name and List are required.
 type Store struct {
 	Name string
-	// List returns the committed records that do not expire. It returns ErrTooLarge for more than
-	// MaxRecords.
+	// List returns the committed records. It returns ErrTooLarge for more than MaxRecords.
 	List func() ([]Record, error)
 	// Unlisted names what the programs have stored so far, but List leaves out.
 	Unlisted func() []string
@@ -47,9 +46,6 @@ const (
 	AdvisoryLock    = "an advisory lock"
 	OpenTransaction = "an open transaction"
 )
-
-// Expires follows the source of a key that Store.Unlisted names for that reason.
-const Expires = " (it expires)"
 
 // MaxRecords bounds a state, of which each run reads several.
 const MaxRecords = 100_000
@@ -86,6 +82,8 @@ type Record struct {
 	Values []Value
 	// Position counts the elements of a list from 1. It is 0 where the order means nothing.
 	Position int
+	// TTL is the time until the store deletes it, or 0 if it never does.
+	TTL time.Duration `json:",omitempty"`
 }
 
 // Value is a part of a record, as it is stored. Package outcome decodes it.

@@ -416,6 +416,7 @@ func (t *Filler) fill(table *Table, plans []Plan) error {
 	t.reviewApprovals(byCell)
 	table.listManners(slices.Concat(byCell...), t.Seed)
 	table.listTolerated(slices.Concat(byCell...))
+	t.Warnings = append(t.Warnings, table.unchecked.warnings()...)
 	table.Claims = append(t.Subject.Claims(slices.Concat(byCell...)), table.Claims...)
 	return search.Each(len(byCell), func(cell int) error {
 		err := t.tellLateFromLost(byCell[cell])

@@ -16,7 +16,9 @@ func (p *Planner) breakOff(work []Deed) {
 	work = slices.DeleteFunc(work, func(d Deed) bool {
 		return d.Of(faultspec.Network) || timeline.IsHandshake(d.Point) || (d.Of(faultspec.Files) && d.Has(operation.PartOfCall))
 	})
-	changes := func(d Deed) bool { return d.Changes || d.isOnPlainFile() }
+	changes := func(d Deed) bool {
+		return d.Changes || d.isOnPlainFile() || (d.MayWrite && d.Backend.Is(faultspec.Keys)) // HSET answers 0 if it overwrites
+	}
 	for i, deed := range work {
 		if !slices.ContainsFunc(work[:i], changes) || !slices.ContainsFunc(work[i:], changes) {
 			continue

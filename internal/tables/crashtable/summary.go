@@ -17,12 +17,24 @@ type Unchecked struct {
 	// Values counts the tables and fields that are not compared, and Parts the kinds of run or of
 	// call that the table lacks.
 	Values, Parts int
+	// Uncompared names the stored data that no run compares, although the user has not ignored it.
+	// The test then passes only in part.
+	Uncompared []string
 	// Races counts those that were left out, wholly or in part.
 	Races int
 	// Versions has whole lines about dependencies that are not built as they are shipped.
 	Versions []string
 	// Notes has other lines that every result shows.
 	Notes []string
+}
+
+// warnings returns the reason for a pass in part, if there is one.
+func (u Unchecked) warnings() []string {
+	if len(u.Uncompared) == 0 {
+		return nil
+	}
+	return []string{"this stored data cannot be compared, so a bug in it would pass: " + strings.Join(firstOf(u.Uncompared, NamesInLine, "names"), ", ") +
+		". -v says why. If it does not matter, say so with a line \"ignore NAME\", or in Service.Caches"}
 }
 
 // NamesInLine fits a screen.
@@ -115,10 +127,11 @@ func (f Finding) ignoreLines() (lines []string) {
 }
 
 func (f Finding) linesFor(verb string) (lines []string) {
+	bare := f.Approved
 	if verb == outcome.Know {
-		return []string{verb + " " + f.Known}
+		bare = strings.Split(f.Known, "\n")
 	}
-	for _, line := range f.Approved {
+	for _, line := range bare {
 		lines = append(lines, verb+" "+line)
 	}
 	return lines
@@ -131,7 +144,7 @@ func (t *Table) IsOfApplication() bool { return t != nil && len(t.Reference) > 0
 func (t *Table) KnownBugs() (lines []string) {
 	for _, f := range t.Findings {
 		if f.IsKnown { // a table from JSON lacks the user's own words
-			lines = append(lines, "known bug: "+cmp.Or(strings.Join(f.recordedAs, "; "), f.Known))
+			lines = append(lines, "known bug: "+cmp.Or(strings.Join(f.recordedAs, "; "), strings.ReplaceAll(f.Known, "\n", "; ")))
 		}
 	}
 	return lines

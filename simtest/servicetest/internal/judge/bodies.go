@@ -1,7 +1,8 @@
 package judge
 
 // A body that ends early may leave anything that says so, such as a row with the status "failed".
-// It must not leave a part of its content in a record that looks complete.
+// It must not leave a part of its content in a record that looks complete, and after a retry each
+// of its rows must be there once.
 
 import (
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
 // storedAsComplete takes the reference that has the states before and after the whole step.
@@ -53,4 +55,16 @@ func hasOtherContent(r outcome.Record) bool { return slices.Contains(r.Changes, 
 func looksComplete(r outcome.Record) bool {
 	isOfContent := func(kind outcome.Kind) bool { return kind == outcome.Lower || kind == outcome.OtherValue }
 	return r.Noun == state.File || (r.IsShorter && !slices.ContainsFunc(r.Changes, func(kind outcome.Kind) bool { return !isOfContent(kind) }))
+}
+
+// afterRetry keeps the differences in which rows of an accepted upload are missing or doubled. What
+// the broken try has noted of itself is fine, and storedAsComplete judges a shortened record.
+func afterRetry(all outcome.Outcome, got *observed.Observation, upload *scene.RetriedUpload) outcome.Outcome {
+	if upload.Step >= len(got.Steps) || !got.Steps[upload.Step].Answer.IsAccepted {
+		return nil
+	}
+	return filter(all, func(d outcome.Difference) bool {
+		isDoubled := d.Class == outcome.Doubled && d.Kind != outcome.HasAnother && !d.IsNote() && !slices.Contains(upload.Repeated, d.Source)
+		return len(d.Records) > 0 && (d.Class == outcome.Missing || isDoubled)
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -18,6 +19,10 @@ const longRefusal = 90 * time.Second
 
 func (l *Library) course(got *observed.Observation, want scene.References) []outcome.Outcome {
 	all := append(l.acceptedTwice(got, want.Repeats), l.otherReplies(got, want.Replies))
+	hasTTL := slices.ContainsFunc(got.State.Records, func(r state.Record) bool { return r.TTL > 0 })
+	if usual := l.Usual(want.AnyOf); hasTTL && len(got.Sent()) == len(usual.Plain.Sent()) {
+		all = append(all, usual.Form.Leftovers(usual.Before, usual.Ends[0], usual.Form.Apply(got.State)))
+	}
 	for _, source := range got.ReusedKeys {
 		all = append(all, outcome.Of(outcome.ReusesKey.Of(source)))
 	}

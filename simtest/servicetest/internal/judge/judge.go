@@ -59,8 +59,10 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		return Judgement{Unjudged: errNoReference}
 	case want.IsCut:
 		j.End = l.Usual(want.AnyOf).storedAsComplete(got)
+	case want.Retried != nil:
+		j.End = afterRetry(l.againstOrders(got, want.AnyOf), got, want.Retried)
 	case want.Before != "":
-		j.End = destroyed(got, l.Usual(want.Before), l.Usual(want.AnyOf))
+		j.End = afterLastTry(got, l.Usual(want.Before), l.Usual(want.AnyOf))
 	case want.LosesPower:
 		j.End = l.Usual(want.AnyOf).filesLostIn(got)
 	case want.IsReordered:
@@ -73,8 +75,14 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		if want.Overlap != nil && got.Race != nil {
 			j.End = l.ofOverlap(got, want, control, j.End)
 		}
+		if len(j.End) == 0 {
+			j.End = l.notRenewed(got, want.AnyOf)
+		}
 		if !want.IsContest() { // the flow's own order has those of the course too
 			j.Course = l.course(got, want)
+		}
+		if len(j.End) == 0 { // or else the answers may only follow from the state
+			j.Course = append(j.Course, l.wrongAnswers(got, want.AnyOf)...)
 		}
 		l.addHang(&j, got, want)
 		if loop := got.Restarts; loop != nil && len(j.End) > 0 { // as a difference, it would void the user's lines

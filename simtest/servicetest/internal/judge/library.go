@@ -5,6 +5,7 @@ package judge
 import (
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -24,6 +25,10 @@ type Library struct {
 	Hangs     Hangs
 	// Announced is the result of the function of that name.
 	Announced outcome.Outcome
+	// Renewals has those of each step that has any.
+	Renewals map[int][]outcome.Renewal
+	// Again has the observed.Step.Again of each step that is sent twice in a row.
+	Again map[int]history.Reply
 
 	references map[scene.ID][]*Reference
 	// lessons has the arguments of each call of Learn that has ignored something.

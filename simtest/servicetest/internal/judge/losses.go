@@ -11,14 +11,24 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
 
-// destroyed judges a step that has failed, and is not tried again. It may leave none of its work,
-// all of it, or records of its failure. But no source may hold less than it does both before and
-// after the step: the old data is then gone, and the new data is not there.
-func destroyed(got *observed.Observation, before, after *Reference) outcome.Outcome {
+// afterLastTry judges a step that has failed, and is not tried again. It may leave none of its
+// work, all of it, or records of its failure. But it must destroy no data, and what a record refers
+// to must exist.
+func afterLastTry(got *observed.Observation, before, after *Reference) outcome.Outcome {
 	if sent := got.Sent(); len(sent) == 0 || sent[len(sent)-1].Answer.IsAccepted {
 		return nil
 	}
-	left, old, wanted := amounts(got.State), amounts(before.Plain.State), amounts(after.Plain.State)
+	if lost := destroyed(got, before, after); len(lost) > 0 {
+		return lost
+	}
+	return before.Form.Dangling(got.State, before.Plain.State, after.Plain.State)
+}
+
+// destroyed finds the sources that hold less than they do both before and after the step. The old
+// data is then gone, and the new data is not there.
+func destroyed(got *observed.Observation, before, after *Reference) outcome.Outcome {
+	form := before.Form
+	left, old, wanted := amounts(form, got.State), amounts(form, before.Plain.State), amounts(form, after.Plain.State)
 	earlier := before.Ends[0]
 	return filter(before.Form.Compare(earlier, earlier, before.Form.Apply(got.State)), func(d outcome.Difference) bool {
 		isLoss := func(r outcome.Record) bool { return r.IsMissing() || (r.Noun == state.File && !r.IsExtra()) }
@@ -27,12 +37,12 @@ func destroyed(got *observed.Observation, before, after *Reference) outcome.Outc
 }
 
 // amounts counts the records of each source, and the bytes of each file.
-func amounts(listing outcome.Listing) map[string]int {
+func amounts(form *outcome.Form, listing outcome.Listing) map[string]int {
 	counts := map[string]int{}
 	for _, r := range listing.Records {
-		counts[r.Source]++
+		counts[form.SourceOf(r)]++
 		if r.Kind == state.File {
-			counts[r.Source] += sizeOf(r)
+			counts[form.SourceOf(r)] += sizeOf(r)
 		}
 	}
 	return counts

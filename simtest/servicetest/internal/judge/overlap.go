@@ -358,6 +358,7 @@ func (o overlap) acceptedTwice(all outcome.Outcome) outcome.Outcome {
 	d.Anomaly = outcome.SecondSuccess
 	d = d.Because("one after the other, only one of the two is accepted")
 	for _, other := range all {
+		d.StandsFor = append(d.StandsFor, other.Names()...)
 		d.HasWork = d.HasWork || (isWork(other) && !other.IsNote())
 		if len(other.Diff) == 0 && other.Kind != outcome.OtherAnswer {
 			d = d.Because(other.Line)
@@ -376,7 +377,9 @@ func (o overlap) otherReplies() outcome.Outcome {
 		var fields outcome.Outcome
 		for _, r := range o.requests {
 			for _, field := range r.told.differsFrom(r.toldIn(order)) {
-				fields = append(fields, outcome.OtherReply.Of("", field).Because("no order gives "+r.Name+" that answer beside the other one"))
+				d := outcome.OtherReply.Of("", field).Because("no order gives " + r.Name + " that answer beside the other one")
+				d.Diff = append(d.Diff, r.told.beside(r.toldIn(order), field)...)
+				fields = append(fields, d)
 			}
 		}
 		if len(o.fromOrders[i]) == nearest {

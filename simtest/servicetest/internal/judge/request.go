@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -66,6 +67,12 @@ func (r reply) differsFrom(other reply) []string {
 	paths := slices.AppendSeq(slices.Collect(maps.Keys(r)), maps.Keys(other))
 	slices.Sort(paths)
 	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return r[path] == other[path] })
+}
+
+// beside shows a field as another answer has it, and then as this one does.
+func (r reply) beside(usual reply, path string) []string {
+	readable := strings.NewReplacer("\x00"+path+"=", " ", "\x00"+path+".", " ", "\x00", " ", "\x01", ";") // of a list
+	return outcome.BothValues("answer", path, readable.Replace(usual[path]), readable.Replace(r[path]))
 }
 
 // AreToldAlike reports whether two requests have the same route, and the same answer in canonical

@@ -74,6 +74,8 @@ type Observation struct {
 	// Unlisted names what the stores hold but cannot list. Leases has those of the stores.
 	Unlisted []string
 	Leases   []Lease
+	// Expiring has the sources of the keys that have had a TTL. Only the survey has it.
+	Expiring []string `json:",omitempty"`
 }
 
 // IsComplete reports whether the run has come to its end.

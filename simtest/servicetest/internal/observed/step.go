@@ -27,6 +27,8 @@ type Step struct {
 	// Reply is the answer that accepts it, or else the last one. Error is "" in the first case.
 	Reply history.Reply
 	Error string
+	// Again is the answer that accepts a further copy, or nil.
+	Again *history.Reply `json:",omitempty"`
 	// IsDecoded says that a status may only stand for an error of gRPC or GraphQL.
 	IsDecoded bool `json:",omitempty"`
 	// AcceptsPart says that its body has ended early, and was answered with a success.
@@ -153,6 +155,12 @@ func (r Request) HasKey() bool {
 	}
 	mayHaveKey := strings.Contains(strings.ToLower(r.Body), "idempoten") // much faster on an upload
 	return keyField.MatchString(r.Target) || (mayHaveKey && keyField.MatchString(r.Body))
+}
+
+// LastWriteWins holds for a PUT or a DELETE without a key. HTTP gives a server no way to tell a
+// late copy from a new request, so the copy rightly undoes the steps since.
+func (r Request) LastWriteWins() bool {
+	return (r.Method == http.MethodPut || r.Method == http.MethodDelete) && !r.HasKey()
 }
 
 // keyField matches such a name before a value of JSON, of a form or of a part.

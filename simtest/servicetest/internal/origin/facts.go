@@ -142,7 +142,7 @@ func (h harm) isOfRetry() bool {
 			return true
 		}
 	}
-	return all(h.records, h.isFallback)
+	return false
 }
 
 func (h harm) effect() effect {

@@ -148,9 +148,7 @@ func (t *tracer) haveTriesRaced(step int) bool {
 	s := t.run.step(step)
 	retries := s.Tries - s.Copies
 	handling := slices.DeleteFunc(slices.Clone(t.task(step).Writes), func(w Write) bool { return w.InBackground || w.IsInferred })
-	isFrozen := t.ending.Cause().Kind == injection.Crash && !t.run.HasRestarted
-	mayOverlap := isFrozen || t.ending.Cause().Kind == injection.SlowCall
-	if !t.run.IsPaced || !mayOverlap || retries == 0 || len(handling) == 0 {
+	if !t.run.IsPaced || !t.mayOutlastTry() || retries == 0 || len(handling) == 0 {
 		return false
 	}
 	last := handling[len(handling)-1]
@@ -159,6 +157,12 @@ func (t *tracer) haveTriesRaced(step int) bool {
 		surplus += t.surplus(later, last, false)
 	}
 	return surplus >= retries*countOf(handling, last.Effect) // a debit and its credit look alike
+}
+
+// mayOutlastTry reports whether a handler may have gone on after its client had given up on it.
+func (t *tracer) mayOutlastTry() bool {
+	isFrozen := t.ending.Cause().Kind == injection.Crash && !t.run.HasRestarted
+	return isFrozen || t.ending.Cause().Kind == injection.SlowCall
 }
 
 // lacks reports whether a record is missing, or still is as the step has found it.

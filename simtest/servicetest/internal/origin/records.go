@@ -25,13 +25,6 @@ func (h harm) isDebris(it *item) bool {
 	return h.isSurplus(it) || (h.weightOf(it) == outcome.Detail && slices.ContainsFunc(h.records, isItsTwin))
 }
 
-// isFallback holds for a call that its host has declined, and whose retry merely has more fields.
-// x/oauth2 thus tries another way to authenticate.
-func (h harm) isFallback(it *item) bool {
-	hasOnlyGained := len(it.record.Changes) > 0 && countChanges(*it.record, outcome.IsSet) == len(it.record.Changes)
-	return it.record.Noun == state.Call && hasOnlyGained && h.ending.Cause().Peer == state.HostOf(it.source())
-}
-
 // isUndeleted holds for an extra record of a source from which the step usually deletes.
 func (h harm) isUndeleted(it *item) bool {
 	return it.record.IsExtra() && h.task.count(it.source(), outcome.Record.IsExtra) > h.task.made(it.source())
@@ -51,6 +44,28 @@ func hasChange(it *item, kinds ...outcome.Kind) bool {
 func (h harm) isPlainRepeat(it *item) bool {
 	isSequential := h.step.IsResent && h.hasNoFault(it) && it.Coarse.Shape == outcome.Resent
 	return h.origin.Shape == outcome.Resent && (isSequential || it.IsOfRepeat)
+}
+
+// undoesLaterStep reports whether a late copy has changed the work of a step that it has come
+// after, in a way that two copies in a row do not.
+func (h harm) undoesLaterStep(it *item) bool {
+	if it.record == nil {
+		return false
+	}
+	overlaps := func(r outcome.Record) bool {
+		isShared := func(field string) bool { return slices.Contains(it.record.Fields, field) }
+		return len(r.Fields) == 0 || len(it.record.Fields) == 0 || slices.ContainsFunc(r.Fields, isShared)
+	}
+	undoes := false
+	for step, s := range h.run.Steps {
+		twice := Task{Undone: h.tracer.task(step).Twice}
+		if s.IsResent && twice.count(it.source(), overlaps) > 0 {
+			return false
+		}
+		writesIt := func(later int) bool { return h.tracer.task(later).count(it.source(), overlaps) > 0 }
+		undoes = undoes || slices.ContainsFunc(s.Follows, writesIt)
+	}
+	return undoes
 }
 
 func (h harm) weightOf(it *item) outcome.Weight {

@@ -40,7 +40,7 @@ func (t *tracer) refine(items []*item) {
 	for _, it := range items {
 		it.Coarse = it.Origin
 		it.Code = it.write.Code
-		if it.record != nil && it.record.IsExtra() && t.usuallyExpires(it.source()) && !t.ending.Cause().IsDeploy() {
+		if it.record != nil && it.record.IsExtra() && !it.record.Expires && t.usuallyExpires(it.source()) && !t.ending.Cause().IsDeploy() {
 			it.Origin = t.at(it.owner, it.write, outcome.NeverExpires, it.source())
 		}
 	}
@@ -59,7 +59,7 @@ func (t *tracer) refine(items []*item) {
 			it.Sites = sites
 			it.IsUpdate = h.isUpdate()
 			it.isCompleted = h.isCompleted()
-			if h.isPlainRepeat(it) && !h.step.HasKey {
+			if h.isPlainRepeat(it) && !h.step.HasKey && !h.undoesLaterStep(it) {
 				it.Collective = outcome.PlainRepeats
 			}
 		}
@@ -69,8 +69,8 @@ func (t *tracer) refine(items []*item) {
 
 // usuallyExpires does not hold for a pattern that also has keys without an expiry.
 func (t *tracer) usuallyExpires(source string) bool {
-	isCompared := func(task Task) bool { return slices.Contains(task.Undone.Subjects(), source) }
-	return slices.Contains(t.work.Expiring, source) && !slices.ContainsFunc(t.work.Steps, isCompared)
+	hasOthers := func(task Task) bool { return task.count(source, func(r outcome.Record) bool { return !r.Expires }) > 0 }
+	return slices.Contains(t.work.Expiring, source) && !slices.ContainsFunc(t.work.Steps, hasOthers)
 }
 
 func (h harm) refined() outcome.Origin {

@@ -69,6 +69,9 @@ type Step struct {
 	// Tries counts those of all its copies. IsResent says that a copy has followed a final answer.
 	Copies, Tries int
 	IsResent      bool
+	// Follows has the indexes of the accepted steps that have come between two of its copies. It is
+	// empty if HTTP lets such a copy undo them.
+	Follows []int `json:",omitempty"`
 	// IsBroken says that some try has not been accepted.
 	IsBroken, IsAccepted bool
 	// IsRefused says that its last answer has a status below 500.
@@ -217,6 +220,10 @@ func stepOf(all []observed.Step, index int) Step {
 		for i, other := range all {
 			if i != index && slices.ContainsFunc(other.Copies, c.Overlaps) {
 				s.Rivals = append(s.Rivals, i)
+			}
+			isBetween := other.Answer.IsAccepted && own.Answered().Event < other.Released().Event && other.Answered().Event < c.Submitted.Event
+			if isBetween && !own.Request.LastWriteWins() {
+				s.Follows = append(s.Follows, i)
 			}
 		}
 	}

@@ -52,6 +52,10 @@ func (h harm) sitesOfWrite() (keys []string) {
 	if len(write.Code) > 0 {
 		keys = append(keys, fmt.Sprintln("write", o.Place().Shape, write.Target, h.task.windowBefore(write)))
 	}
+	// A try that overlaps its retry passes the same check as a double click does.
+	if o.Shape == outcome.Duplicates && o.Worker == "" && h.step.Tries > h.step.Copies && h.mayOutlastTry() {
+		keys = append(keys, write.sitesOfRace()...)
+	}
 	// Wherever a helper fails whose error is ignored, it lacks its last write.
 	if last := h.items[0].lastLost; o.Shape == outcome.Loses && h.told() == success && len(last.Code) > 0 {
 		keys = append(keys, fmt.Sprintln("lost up to", o.Step, last.Code))

@@ -88,11 +88,7 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 		}
 		return all
 	}
-	for _, name := range survey.Unlisted {
-		if source, ok := strings.CutSuffix(name, state.Expires); ok {
-			w.Expiring = append(w.Expiring, source)
-		}
-	}
+	w.Expiring = survey.Expiring
 	w.Sleeps = len(o.Pauses)
 	end := math.MaxInt
 	after := form.Apply(survey.State)

@@ -117,7 +117,7 @@ func TestTheLinesOfAFindingCoverItAndNoOther(t *testing.T) {
 		all := findingsOf(t, runs)
 		for i, f := range all {
 			others := slices.Concat(all[:i], all[i+1:])
-			for _, lines := range []string{"known " + f.KnownLine(), "approve " + strings.Join(f.ApproveLines(), "\napprove ")} {
+			for _, lines := range []string{"known " + strings.ReplaceAll(f.KnownLine(), "\n", "\nknown "), "approve " + strings.Join(f.ApproveLines(), "\napprove ")} {
 				isSame := func(a, b *outcome.Finding) bool { return slices.Equal(a.Origins, b.Origins) }
 				if left := findingsOf(t, runs, lines); !slices.EqualFunc(left, others, isSame) {
 					t.Errorf("%d of %d findings are left by:\n%s", len(left), len(all), lines)

@@ -38,7 +38,11 @@ func (p *Player) read() (outcome.Listing, error) {
 			records = append(records, s.answer().Record(s.Name))
 		}
 	}
-	listing := outcome.Listing{Records: p.app.anonymous(append(records, stored...)), Start: p.Run.Start(), Lasted: p.Run.Now}
+	records = p.app.anonymous(append(records, stored...))
+	if p.options.Omits != nil {
+		records = slices.DeleteFunc(records, p.options.Omits)
+	}
+	listing := outcome.Listing{Records: records, Start: p.Run.Start(), Lasted: p.Run.Now}
 	if saved := p.options.Resumes; saved != nil { // the stores have times from then on
 		listing.Start = saved.began
 		listing.Lasted += p.Run.Start().Sub(saved.began)
@@ -86,6 +90,9 @@ func (p *Player) observe() *observed.Observation {
 	if p.options.Records.Calls {
 		o.Calls = p.Calls(p.Run.Now - 2*p.Recovery)
 	}
+	if p.options.Records.IdleCalls {
+		o.Calls = p.Calls(p.Run.Now + 1)
+	}
 	if p.options.Records.Bypassed {
 		o.Bypassed = p.bypassed()
 	}
@@ -106,6 +113,10 @@ func (s *step) observe() observed.Step {
 		label := " " + call.Name + " "
 		o.Request.Body = label + strings.Join(call.Values(o.Request.Body), label)
 		o.Reply.Body = strings.Join(call.Values(o.Reply.Body), " ")
+	}
+	if s.again != nil && s.asked.call == nil {
+		o.Again = new(*s.again)
+		o.Again.Body = protocol.Decompressed(s.again.Header, s.again.Body)
 	}
 	if s.isSent() {
 		o.Answer = s.answer()

@@ -6,6 +6,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/diskstate"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
 
@@ -23,6 +24,8 @@ type Options struct {
 	Gap    Gap
 	// Files says which plain files belong to the state.
 	Files *diskstate.Files
+	// Omits, if set, selects the records that do not.
+	Omits func(state.Record) bool
 	// Saves is filled by the run whose stores are saved. Resumes is set in those that begin with
 	// them.
 	Saves, Resumes *SavedStart
@@ -50,8 +53,8 @@ const (
 )
 
 // Records asks for the costly parts of an observation, by the names of their fields. RaceStates
-// stands for Start and Alone.
-type Records struct{ Before, Between, Calls, RaceCalls, RaceStates, Lines, Syncs, Bypassed bool }
+// stands for Start and Alone. IdleCalls is Calls with those that the idle application makes too.
+type Records struct{ Before, Between, Calls, IdleCalls, RaceCalls, RaceStates, Lines, Syncs, Bypassed bool }
 
 // Pace says for how long the client waits.
 type Pace struct {

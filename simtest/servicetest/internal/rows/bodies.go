@@ -22,7 +22,7 @@ var (
 func (w Workload) CutShort(s outline.Step) (_ Entry, ok bool) {
 	step := s.Place.Step
 	contentType := http.Header(s.Request.Header).Get("Content-Type")
-	actions := append(inSequence(step), scene.Action{Step: step, GivesUp: true, IsCut: true}, scene.Action{Kind: scene.End})
+	actions := append(inSequence(step), scene.Action{Step: step, GivesUp: true, IsCut: true, TriesOnce: true}, scene.Action{Kind: scene.End})
 	e := entry(nameOf(step, "cut-short"), clientHangsUp, w.Paced(actions))
 	e.References = scene.References{AnyOf: scene.ID(e.Listed.Name), IsCut: true}
 	e.Listed.Routes = []string{s.Route}
@@ -30,4 +30,18 @@ func (w Workload) CutShort(s outline.Step) (_ Entry, ok bool) {
 	e.Listed.IsDeferred = true
 	e.Listed.IsLikely = !parsed.MatchString(contentType)
 	return e, len(s.Request.Body) > 1 && !framed.MatchString(contentType)
+}
+
+// CutAndRetried returns the scene in which the client then sends the whole body. repeated is that
+// of scene.RetriedUpload.
+func (w Workload) CutAndRetried(step int, repeated []string) Entry {
+	actions := inSequence(w.steps())
+	actions[step].GivesUp = true
+	actions[step].IsCut = true
+	e := entry(nameOf(step, "cut-and-retried"), clientHangsUp, w.Paced(actions))
+	e.References = scene.References{AnyOf: InAnyOrder, Retried: &scene.RetriedUpload{Step: step, Repeated: repeated}}
+	e.Listed.Routes = []string{w.Outline.Steps[step].Route}
+	e.Listed.Note = "The connection broke in the middle of the body. The client then sent all of it, and was told of a success."
+	e.Listed.IsLikely = true
+	return e
 }

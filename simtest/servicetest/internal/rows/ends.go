@@ -39,7 +39,7 @@ func (w Workload) LastTry(s outline.Step, isLikely bool) Entry {
 	e := w.endingAfter(s, "tried-once", "without a retry", crashtable.LastTry)
 	e.Actions[s.Place.Step].TriesOnce = true
 	e.References.Before = "before " + e.References.AnyOf
-	e.Listed.Note = "The client got an error, and did not try again. The earlier data is gone, and the new data is not there."
+	e.Listed.Note = "The client got an error, and did not try again. The earlier data is gone, or the new data is not all there."
 	e.Listed.IsLikely = isLikely
 	return e
 }

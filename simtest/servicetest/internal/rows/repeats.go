@@ -4,7 +4,6 @@ package rows
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
@@ -74,19 +73,13 @@ func (w Workload) copiesOfSteps() (all []Entry) {
 	steps := w.steps()
 	for step := range steps {
 		all = append(all, entry(nameOf(step, "again"), SentAgain, w.Scene(withCopy(steps, step, scene.InTurn)), secondCopy(step)))
-		if step < steps-1 && !lastWriteWins(w.Outline.Steps[step].Request) {
+		if step < steps-1 && !w.Outline.Steps[step].Request.LastWriteWins() {
 			late := entry(nameOf(step, "again-at-the-end"), SentAgain, w.Scene(append(inSequence(steps), copyOf(step, scene.InTurn))))
 			late.Listed.Note = "The copy arrives after the later steps, as a delayed retry does."
 			all = append(all, late)
 		}
 	}
 	return all
-}
-
-// lastWriteWins holds for a PUT or a DELETE without a key. HTTP gives a server no way to tell a
-// late copy from a new request, so the copy rightly undoes the steps since.
-func lastWriteWins(r observed.Request) bool {
-	return (r.Method == http.MethodPut || r.Method == http.MethodDelete) && !r.HasKey()
 }
 
 func nameOf(step int, what string) string { return fmt.Sprint("step-", step+1, "-", what) }

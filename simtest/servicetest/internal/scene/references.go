@@ -17,6 +17,8 @@ type References struct {
 	Overlap *Overlap
 	// IsCut says that the last step's body ends early. AnyOf has the states around the whole step.
 	IsCut bool
+	// Retried is set if the body of a step ends early, and the client then sends it again.
+	Retried *RetriedUpload
 	// Before is set if the client does not try the last step again. It is the scene that ends
 	// before that step, and AnyOf the one that ends after it.
 	Before ID
@@ -34,6 +36,13 @@ type References struct {
 	// Repeats has, for each step, the scene that sends it twice in a row. If that refuses the
 	// second copy, two copies that overlap must not both be accepted.
 	Repeats []ID
+}
+
+// RetriedUpload describes such a step.
+type RetriedUpload struct {
+	Step int
+	// Repeated has the sources that the step changes again whenever it is sent twice.
+	Repeated []string
 }
 
 // Mixture has the references of a deploy. Where they agree, a run must end as they do.

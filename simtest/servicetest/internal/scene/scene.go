@@ -114,7 +114,7 @@ type Action struct {
 	Yielding []string
 	// GivesUp hangs up on the first try. IsDeclined makes each outside host decline one call.
 	GivesUp, IsDeclined bool
-	// IsCut goes with GivesUp. The body ends early, and there is no other try.
+	// IsCut goes with GivesUp. The body of the first try ends early.
 	IsCut bool
 	// TriesOnce leaves it at the first answer, as a person does who closes the page after an error.
 	TriesOnce bool

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/sqlite"
+	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
@@ -84,6 +85,12 @@ func (l *learner) playReferences() error {
 		return err
 	}
 	if err := l.learnPace(slow); err != nil {
+		return err
+	}
+	if err := l.learnPeriodic(slow); err != nil {
+		return err
+	}
+	if err := l.learnArrays(); err != nil {
 		return err
 	}
 	l.describe()
@@ -198,6 +205,7 @@ func (l *learner) learnRepeats() error {
 	if l.test.App.SendsOnce {
 		return nil
 	}
+	l.Library.Again = map[int]history.Reply{}
 	withCalls := plain
 	withCalls.records.Calls = true
 	for step := range l.workload.Outline.Steps {
@@ -211,6 +219,9 @@ func (l *learner) learnRepeats() error {
 		}
 		if len(probes) > 0 {
 			l.Library.Add(referenceOf(id, probes))
+		}
+		if len(probes) > 0 && step < len(probes[0].Steps) && probes[0].Steps[step].Again != nil {
+			l.Library.Again[step] = *probes[0].Steps[step].Again
 		}
 	}
 	return nil
@@ -236,6 +247,8 @@ func (l *learner) learnWork(slow *probe) {
 		return
 	}
 	l.surveyed = slow.Observation
+	slow.Expiring = slices.Sorted(maps.Keys(l.omitted.outlives))
+	l.learnRenewals(slow.Observation)
 	l.Library.Announced = judge.Announced(slow.Observation, slices.Collect(maps.Keys(l.test.App.Replies)))
 	l.work = l.workOf(slow.Observation, &l.Library, &l.Approvals.Ignored)
 	if lists := l.Approvals.Ignored.Earlier(); len(lists) > 0 && l.Approvals.HasLines() {

@@ -24,6 +24,9 @@ func (l *learner) listShortBodies(survey *probe) (entries []rows.Entry) {
 			},
 		}
 		entries = append(entries, e)
+		if e.Listed.IsLikely && !l.test.App.SendsOnce && i < len(l.work.Steps) {
+			entries = append(entries, l.workload.CutAndRetried(i, l.work.Steps[i].Twice.Subjects()))
+		}
 	}
 	return entries
 }

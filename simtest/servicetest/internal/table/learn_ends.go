@@ -5,8 +5,13 @@ package table
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -24,7 +29,7 @@ func (l *learner) listEnds(survey *observed.Observation) (entries []rows.Entry) 
 		if !step.Answer.IsAccepted {
 			continue
 		}
-		if rewrites := step.Rewrites(survey); mayGiveUp && len(rewrites) > 0 {
+		if rewrites := step.Rewrites(survey); mayGiveUp && (len(rewrites) > 0 || l.mayDangle(step, survey)) {
 			entries = append(entries, l.addEnd(l.workload.LastTry(step, slices.ContainsFunc(rewrites, mayDelete))))
 		}
 		if step.WritesPlainFiles() {
@@ -32,6 +37,27 @@ func (l *learner) listEnds(survey *observed.Observation) (entries []rows.Entry) 
 		}
 	}
 	return entries
+}
+
+// mayDangle reports whether a step writes both a record and what that refers to, and not at once.
+func (l *learner) mayDangle(step outline.Step, survey *observed.Observation) bool {
+	commits := slices.DeleteFunc(slices.Clone(step.Handling), func(c observed.Call) bool {
+		return c.IsToHost() || !(c.Changes || (c.MayWrite && c.Backend.Is(faultspec.Keys)))
+	})
+	if len(commits) < 2 && !step.WritesPlainFiles() {
+		return false
+	}
+	writes := func(source string) bool {
+		if strings.HasPrefix(source, state.FilePrefix) {
+			return step.WritesPlainFiles()
+		}
+		return slices.ContainsFunc(step.Handling, func(c observed.Call) bool { return c.MayWrite && state.IsTarget(source, c.Target) })
+	}
+	links := l.Library.Form.Links(survey.Between[step.Place.Step], survey.After(step.Place.Step))
+	return slices.ContainsFunc(links, func(link outcome.Link) bool {
+		from, to := link.Sources()
+		return writes(from) && writes(to)
+	})
 }
 
 func (l *learner) addEnd(e rows.Entry) rows.Entry {

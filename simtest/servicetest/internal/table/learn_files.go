@@ -4,7 +4,6 @@ package table
 
 import (
 	"github.com/fencepost-sim/fencepost/internal/core/diskstate"
-	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -20,14 +19,7 @@ func (l *learner) surveyWithFiles() (*probe, error) {
 		states = append(states, listing.Records)
 	}
 	l.files.Learn(states...)
-	filtered := func(listing outcome.Listing) outcome.Listing {
-		listing.Records = l.files.Filter(listing.Records)
-		return listing
-	}
-	slow.Before = filtered(slow.Before)
-	slow.State = filtered(slow.State)
-	for steps, listing := range slow.Between {
-		slow.Between[steps] = filtered(listing)
-	}
+	slow.filter(l.files.Filter)
+	l.learnExpiry(slow)
 	return slow, nil
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
@@ -41,7 +42,7 @@ func (p *probe) failure(problem error, conclusion string) error {
 }
 
 func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
-	until := player.FixedWait{Times: player.Patience + 1}
+	until := player.FixedWait{Times: player.Patience + 1 + time.Duration(p.lingers)}
 	options := player.Options{
 		Until: until, Pace: t.paceOf(p.scene), Slower: p.slower, Gap: p.numbers, UsualReplies: p.usualReplies, Records: p.records,
 		Done: func(seen *observed.Observation) {
@@ -52,6 +53,7 @@ func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
 		},
 	}
 	options.Files = t.files
+	options.Omits = t.omitted.has
 	options.Records.Before = p.records.Before || p.axis == outcome.Plain
 	options.Records.RaceStates = p.axis == outcome.Plain && p.scene.References.Overlap != nil
 	if p.goesOn { // as early as any other run, before a cache that this order leaves stale expires
@@ -73,6 +75,16 @@ func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
 		options.Resumes = t.saved
 	}
 	return options
+}
+
+// filter replaces the records of each of its states.
+func (p *probe) filter(kept func([]state.Record) []state.Record) {
+	p.Before.Records = kept(p.Before.Records)
+	p.State.Records = kept(p.State.Records)
+	for steps, listing := range p.Between {
+		listing.Records = kept(listing.Records)
+		p.Between[steps] = listing
+	}
 }
 
 func (l *learner) probeOnce(s scene.Scene, v variation) (*probe, error) {

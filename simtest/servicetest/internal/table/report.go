@@ -84,8 +84,9 @@ func (l *learner) describe() {
 	ids, times, unchecked := usual.Form.Normalized()
 	l.list("random IDs, compared by what they refer to", ids)
 	l.list("times, which may move by the length of a run", times)
-	l.skipValues("not checked, since they differ even without a fault", unchecked)
-	l.skipValues("not checked, since they cannot be listed", usual.Plain.Unlisted)
+	l.skipStored("they differ even without a fault", append(unchecked, usual.Varying...))
+	l.skipStored(unlisted, usual.Plain.Unlisted)
+	l.describeOmissions()
 	switch {
 	case l.isSlow:
 		l.say("the runs are slow, since they end otherwise if they skip their idle time")

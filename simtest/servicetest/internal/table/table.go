@@ -63,6 +63,8 @@ type learned struct {
 	// earlier is nil unless the test has lines that may have been printed while more was compared.
 	earlier func() []view
 	files   *diskstate.Files
+	// omitted has the records that are no part of the state.
+	omitted omissions
 	// vacuous says that no request is accepted.
 	vacuous error
 

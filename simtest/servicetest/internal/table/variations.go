@@ -18,6 +18,8 @@ type variation struct {
 	axis outcome.Axis
 	// idles is for how many times Recovery the processes run before the requests.
 	idles int
+	// lingers is for how many more times Recovery they run after the requests.
+	lingers int
 	// slower is added to the time that a host takes.
 	slower time.Duration
 	// numbers is when the stores' sequences leave a gap.
@@ -87,6 +89,17 @@ func allVariations(processes []string) []variation {
 	)
 	for schedule := range uint64(3) {
 		v := varied(outcome.Schedule, 1, 2+schedule)
+		v.ShuffledMaps = processes
+		all = append(all, v)
+	}
+	return all
+}
+
+// shuffledVariations have other random numbers and other orders of maps. With allVariations they
+// take a set of two items for an ordered array once in about two thousand tests.
+func shuffledVariations(processes []string) (all []variation) {
+	for i := range uint64(8) {
+		v := varied(outcome.Random, 5+i, 5+i)
 		v.ShuffledMaps = processes
 		all = append(all, v)
 	}

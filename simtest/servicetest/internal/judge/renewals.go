@@ -1,0 +1,39 @@
+package judge
+
+// A random value that every reference replaces in a step must not outlive that step.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+// notRenewed is for a run that ends as its reference does. It needs the states between the steps.
+func (l *Library) notRenewed(got *observed.Observation, id scene.ID) outcome.Outcome {
+	if len(l.Renewals) == 0 || !l.isInOrder(got, id) {
+		return nil
+	}
+	var all []outcome.Difference
+	for step, renewals := range l.Renewals {
+		if before, ok := got.Between[step]; ok {
+			all = append(all, l.Form.NotRenewed(renewals, before, got.State)...)
+		}
+	}
+	return outcome.Of(all...)
+}
+
+// isInOrder reports whether a run has sent all steps one after the other, as its first reference
+// has.
+func (l *Library) isInOrder(got *observed.Observation, id scene.ID) bool {
+	usual := l.Usual(id)
+	sent := got.Sent()
+	for i := 1; i < len(sent); i++ {
+		if sent[i].Copies[0].Submitted.Event < sent[i-1].Answered().Event {
+			return false
+		}
+	}
+	overlaps := func(s observed.Step) bool { return slices.ContainsFunc(s.Copies[1:], s.Copies[0].Overlaps) }
+	return got.Race == nil && usual.Plain.Race == nil && len(sent) == len(usual.Plain.Sent()) && !slices.ContainsFunc(sent, overlaps)
+}

@@ -1,0 +1,74 @@
+package table
+
+// Which keys with a TTL belong to the state: those that outlive the runs, unless they may be
+// caches.
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+)
+
+// longestRun is for how many times Recovery a fault can prolong a run, with its wait to settle.
+const longestRun = 25
+
+// cacheTTL is the longest TTL that is usual for a cache. No run can tell a key that a correct
+// program may fail to write from one that it must.
+const cacheTTL = time.Hour
+
+// dispensable matches the usual names of keys that a correct program may fail to write.
+var dispensable = regexp.MustCompile(`(?i)cache|rate[-_:.]?limit|throttl|(^|[^a-z])(rate|rl|limit|limiter|lock|lease)s?($|[^a-z])`)
+
+const expires = " (it expires)"
+
+// learnExpiry takes a survey that has all keys, and removes those that no later run lists.
+func (l *learner) learnExpiry(survey *probe) {
+	o := &l.omitted
+	o.horizon = survey.State.Lasted + max(cacheTTL, longestRun*l.test.App.Recovery)
+	o.outlives = map[string]bool{}
+	for _, listing := range append(slices.Collect(maps.Values(survey.Between)), survey.Before, survey.State) {
+		for _, r := range listing.Records {
+			if outlives, isKnown := o.outlives[r.Source]; r.TTL > 0 && (outlives || !isKnown) {
+				o.outlives[r.Source] = listing.Lasted+r.TTL > o.horizon
+			}
+		}
+	}
+	for source, outlives := range o.outlives {
+		remains := slices.ContainsFunc(survey.State.Records, func(r state.Record) bool { return r.Source == source && r.TTL > 0 })
+		switch {
+		case outlives && (dispensable.MatchString(source) || isFilledOnMiss(source, survey.Observation)):
+			o.outlives[source] = false
+			o.name("they may be caches", source+expires)
+		case !outlives && remains:
+			o.name("they may be caches, or end during a run", source+expires)
+		}
+	}
+	survey.filter(o.without)
+}
+
+// isFilledOnMiss reports whether a read of the flow writes a key, or a step does so after it has
+// looked first there and then elsewhere.
+func isFilledOnMiss(source string, survey *observed.Observation) bool {
+	for _, request := range slices.Concat(survey.Steps, survey.Reads) {
+		hasMissed, hasLoaded := false, request.Place.IsRead()
+		for _, c := range survey.Calls {
+			if !request.IsDuring(c) {
+				continue
+			}
+			isOwn := state.IsTarget(source, c.Target)
+			switch {
+			case isOwn && c.IsDurable && hasLoaded:
+				return true
+			case isOwn && c.IsRead():
+				hasMissed = true
+			case hasMissed && (c.IsRead() || c.IsToHost()):
+				hasLoaded = true
+			}
+		}
+	}
+	return false
+}

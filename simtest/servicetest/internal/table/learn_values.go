@@ -1,0 +1,59 @@
+package table
+
+// What the references agree on although their canonical states do not show it: the order of an
+// array, and that a step replaces a random value.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+)
+
+// learnArrays plays further runs only if some array has had one order so far.
+func (l *learner) learnArrays() error {
+	if l.usual() == nil {
+		return nil
+	}
+	probes := l.orders[0].probes
+	if !l.Library.Form.LearnOrder(statesOf(probes)) {
+		return nil
+	}
+	shuffled := shuffledVariations(l.test.App.Roles())
+	all, err := l.probeAll(probes[0].scene, shuffled, slices.Clone(probes)...)
+	if len(all) < len(probes)+len(shuffled)/2 { // too few have ended alike to show an order
+		all = nil
+	}
+	l.Library.Form.LearnOrder(statesOf(all))
+	return err
+}
+
+func statesOf(probes []*probe) (all []outcome.Listing) {
+	for _, p := range probes {
+		all = append(all, p.State)
+	}
+	return all
+}
+
+// learnRenewals takes only what a step writes itself, and not what a timer replaces meanwhile.
+func (l *learner) learnRenewals(survey *observed.Observation) {
+	l.Library.Renewals = map[int][]outcome.Renewal{}
+	for i, step := range l.workload.Outline.Steps {
+		var courses []outcome.Course
+		for _, run := range []*observed.Observation{survey, l.usual().Plain} {
+			if before, ok := run.Between[i]; ok {
+				courses = append(courses, outcome.Course{Before: before, After: run.After(i), End: run.State})
+			}
+		}
+		renewals := slices.DeleteFunc(l.Library.Form.Renewals(courses...), func(r outcome.Renewal) bool {
+			return !slices.ContainsFunc(slices.Concat(step.Handling, step.Background), func(c observed.Call) bool {
+				isOpaque := c.Target == "" || c.OnFile != "" // as a script is
+				return c.Period == 0 && (c.IsDurable || c.OnFile != "") && (isOpaque || state.IsTarget(r.Source(), c.Target))
+			})
+		})
+		if len(renewals) > 0 {
+			l.Library.Renewals[i] = renewals
+		}
+	}
+}

@@ -1,0 +1,117 @@
+//go:build fencepost_integration
+
+package servicetest_test
+
+// The same for files.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+)
+
+// appending marks a payment, and then writes to a file that stays open.
+func appending(name string, write func(*os.File) error) opener {
+	return func(w *simtest.World) servicetest.Service {
+		path := w.Disk("api").Path(name)
+		var file *os.File
+		s := onRedis(func(db *redis.Client, _ *http.Request) error {
+			if isNew, err := do(db, "sadd", "payments", 17).Bool(); !isNew {
+				return err
+			}
+			return write(file)
+		}, "/pay")(w)
+		serve := s.Funcs["api"]
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) (err error) {
+			if file, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600); err != nil {
+				return err
+			}
+			return serve(ctx, p)
+		}
+		return s
+	}
+}
+
+func TestFileThatStaysOpenIsComparedUnlessItIsALog(t *testing.T) {
+	entry := func(file *os.File) error {
+		_, err := fmt.Fprintln(file, "17,100")
+		return errors.Join(err, file.Sync())
+	}
+	line := func(file *os.File) error {
+		log.New(file, "", log.LstdFlags).Print("paid")
+		return nil
+	}
+	options := only(faults.Crash)
+	mustContain(t, findingsOf(t, options, appending("ledger.csv", entry))[0].Name, "loses file:ledger.csv")
+	wantPass(t, options, appending("events.txt", line), "file:events.txt")
+	wantPass(t, options, ignoring(appending("events.txt", line), "file:events.txt"), "")
+}
+
+func TestRandomNameIsMaskedWhateverItsAlphabet(t *testing.T) {
+	const alphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_-_+"
+	found := findingsOf(t, likely(faults.Crash), func(w *simtest.World) servicetest.Service {
+		disk := w.Disk("api")
+		s := api(func(_ *simtest.Process, _ http.ResponseWriter, r *http.Request) error {
+			id := make([]byte, 25)
+			for i := range id {
+				id[i] = alphabet[rand.N(len(alphabet))]
+			}
+			return writeWith(disk.Path(fmt.Sprintf("images/%s.png", id)), os.O_WRONLY, []byte(r.URL.Path))
+		})
+		s.Flow = flowOf(posting("/logo", "/icon"))
+		return s
+	})
+	for _, f := range found {
+		isMasked := strings.Count(f.Known, "file:") == strings.Count(f.Known, "file:images/*.png")
+		if !isMasked || !f.IsMinor || strings.HasPrefix(f.Name, "the start") {
+			t.Errorf("%s%s", f.Story(), f.Known)
+		}
+	}
+	if len(found) == 0 {
+		t.Error("a repeated upload leaves no second file")
+	}
+}
+
+func TestRowMustNotNameAFileThatIsGone(t *testing.T) {
+	replacing := func(removesLast bool) opener {
+		return func(w *simtest.World) servicetest.Service {
+			disk := w.Disk("api")
+			return onRedisFlow(func(db *redis.Client, step string) error {
+				if err := os.WriteFile(disk.Path(step+".png"), []byte(step), 0o600); err != nil {
+					return err
+				}
+				if step == "green" && !removesLast {
+					os.Remove(disk.Path("red.png"))
+				}
+				err := do(db, "hset", "app", "icon", step+".png").Err()
+				if step == "green" && err == nil {
+					os.Remove(disk.Path("red.png"))
+				}
+				return err
+			}, "/red", "/green")(w)
+		}
+	}
+	for _, removesLast := range []bool{false, true} {
+		var harms []string
+		for _, f := range findingsOf(t, only(faults.LoseCall), replacing(removesLast)) {
+			if strings.Contains(f.FullPlan, "tried-once") {
+				harms = append(harms, f.Harms...)
+			}
+		}
+		if (len(harms) == 0) != removesLast {
+			t.Errorf("if the old icon is removed last is %t: %q", removesLast, harms)
+		}
+	}
+}

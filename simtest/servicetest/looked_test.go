@@ -1,0 +1,334 @@
+//go:build fencepost_integration
+
+package servicetest_test
+
+// What all references agree on is compared, and what cannot be compared makes a pass partial. Each
+// check has a faulty twin, and a correct one that is close to it.
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest"
+)
+
+var failedCalls = only(faults.LoseCall, faults.Crash)
+
+// wantPass requires a pass at three seeds, which is partial exactly if uncompared names some data.
+func wantPass(t *testing.T, options simtest.Options, open opener, uncompared string) {
+	t.Helper()
+	seeds := uint64(1)
+	if long.Asked() {
+		seeds = 3
+		options.Without = nil
+	}
+	for options.Seed = 1; options.Seed <= seeds; options.Seed++ {
+		report, err := servicetest.Explore(options, open)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if report.Status == simtest.Failed {
+			t.Fatalf("seed %d: %s%s", options.Seed, report.CrashTable, simtest.Describe(&report.Failures[0]))
+		}
+		reasons := strings.Join(report.Reasons, "\n")
+		if strings.Contains(reasons, "cannot be compared") != (uncompared != "") || !strings.Contains(reasons, uncompared) {
+			t.Fatalf("seed %d: the reasons are %q, want the uncompared data %q", options.Seed, reasons, uncompared)
+		}
+	}
+}
+
+func ignoring(open opener, names ...string) opener {
+	return changed(open, func(s *servicetest.Service) { s.Ignore = names })
+}
+
+// crediting has the tutorial's bug.
+func crediting(key string, ttl time.Duration) opener {
+	return onRedis(func(db *redis.Client, r *http.Request) error {
+		if added, err := db.SAdd(r.Context(), "payments", 17).Result(); added == 0 {
+			return err
+		}
+		return db.Set(r.Context(), key, 100, ttl).Err()
+	}, "/pay")
+}
+
+func TestKeyThatOutlivesTheRunIsCompared(t *testing.T) {
+	wantFindings(t, failedCalls, crediting("credit", 24*time.Hour), "POST /pay stops halfway and loses redis:credit")
+	wantPass(t, failedCalls, onRedis(func(db *redis.Client, r *http.Request) error {
+		return errors.Join(db.Set(r.Context(), "session:"+rand.Text(), "ada", 24*time.Hour).Err(), db.SAdd(r.Context(), "seen", "ada").Err())
+	}, "/login"), "")
+}
+
+func TestKeyThatMayBeACacheIsNamedUntilTheUserSaysSo(t *testing.T) {
+	wantPass(t, failedCalls, crediting("credit", 10*time.Minute), "redis:credit")
+	cache := crediting("cache:credit", 24*time.Hour)
+	wantPass(t, failedCalls, cache, "redis:cache:credit")
+	wantPass(t, failedCalls, changed(cache, func(s *servicetest.Service) { s.Caches = []string{"cache:*"} }), "")
+	wantPass(t, failedCalls, ignoring(cache, "redis:cache:*"), "")
+
+	filledOnMiss := onRedis(func(db *redis.Client, r *http.Request) error {
+		if db.Get(r.Context(), "rates").Err() != nil {
+			db.Set(r.Context(), "rates", db.SCard(r.Context(), "currencies").Val(), 24*time.Hour)
+		}
+		return db.SAdd(r.Context(), "payments", 17).Err()
+	}, "/pay")
+	wantPass(t, failedCalls, filledOnMiss, "redis:rates")
+}
+
+func TestLongLivedKeyThatGetsNoExpiryKeepsItsName(t *testing.T) {
+	open := onRedis(func(db *redis.Client, r *http.Request) error {
+		if isNew, err := do(db, "setnx", "trial", "ada").Bool(); !isNew {
+			return err
+		}
+		return db.Expire(r.Context(), "trial", 24*time.Hour).Err()
+	}, "/try")
+	wantFindings(t, failedCalls, open, "POST /try sets no expiry on redis:trial")
+}
+
+func TestOrderOfAnArrayIsComparedUnlessItIsASet(t *testing.T) {
+	storing := func(list func(db *redis.Client) []string) opener {
+		return onRedis(func(db *redis.Client, _ *http.Request) error {
+			text, _ := json.Marshal(list(db))
+			return do(db, "set", "route", text).Err()
+		}, "/plan")
+	}
+	stops := []string{"oslo", "bergen"}
+	ranked := storing(func(db *redis.Client) []string {
+		if do(db, "exists", "ranks").Err() != nil {
+			return slices.Sorted(slices.Values(stops))
+		}
+		return stops
+	})
+	mustContain(t, findingsOf(t, failedCalls, ranked)[0].Harms[0], "redis:route.value is in another order")
+	wantPass(t, failedCalls, storing(func(*redis.Client) []string {
+		return slices.Collect(maps.Keys(map[string]bool{"oslo": true, "bergen": true}))
+	}), "")
+}
+
+func TestLastAnswerAfterAFaultIsCompared(t *testing.T) {
+	quoting := func(afterError string) opener {
+		return flowing{flow: posting("/quote"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+			readErr := do(db, "exists", "prices").Err()
+			added, err := db.SAdd(ctx, "quotes", "ada").Result()
+			switch {
+			case readErr == nil:
+				return fmt.Sprintf(`{"cents": 4999, "new": %d}`, added), err
+			case afterError == "":
+				return "", readErr
+			}
+			return fmt.Sprintf(afterError, added), err
+		}}.open
+	}
+	found := wantFindings(t, failedCalls, quoting(`{"cents": 0, "new": %d}`), "POST /quote is answered with another body.cents")
+	mustContain(t, found[0].Story(), "- answer.body.cents: 4999", "+ answer.body.cents: 0")
+	wantFindings(t, failedCalls, knowing(found, quoting(`{"cents": 0, "new": %d}`)))
+	wantPass(t, failedCalls, quoting(""), "")
+	wantPass(t, failedCalls, quoting(`{"cents": 0, "new": %d, "warning": "no price yet"}`), "")
+}
+
+func TestRowsOfABrokenUploadMustBeThereAfterItsRetry(t *testing.T) {
+	importing := func(checksError bool) opener {
+		const once = `if redis.call("sadd", "imported", 7) == 0 then return 0 end return redis.call("rpush", "customers", unpack(ARGV))`
+		return uploading(onRedis(func(db *redis.Client, r *http.Request) error {
+			body, err := io.ReadAll(r.Body)
+			if err != nil && checksError {
+				return errors.Join(err, do(db, "sadd", "broken", 7).Err())
+			}
+			lines := strings.Split(string(body), "\n")
+			return db.Eval(r.Context(), once, nil, lines[:len(lines)-1]).Err()
+		}), "text/csv", "ada\nbob\ncyd\ndan\neve\n")
+	}
+	wantFindings(t, likely(), importing(false), "PUT /report stops halfway and loses redis:customers")
+	wantFindings(t, likely(), importing(true))
+}
+
+func TestRandomValueThatEachReferenceReplacesMustChange(t *testing.T) {
+	changing := func(checksError bool) opener {
+		return onRedisFlow(func(db *redis.Client, step string) error {
+			if err := do(db, "hset", "ada", "reason", step).Err(); err != nil {
+				return err
+			}
+			salt := rand.Text()
+			err := do(db, "hset", "ada", "hash", fmt.Sprintf("%s$%x", salt, sha256.Sum256([]byte(salt+step)))).Err()
+			if checksError || step == "signup" {
+				return err
+			}
+			return nil
+		}, "/signup", "/password")
+	}
+	late := "redis:ada.reason is \"signup\", not \"password\" in: POST /signup when: no fault"
+	found := findingsOf(t, failedCalls, withApprovals(changing(false), late))
+	if len(found) != 1 || found[0].Harms[0] != "redis:ada.hash keeps its old value" {
+		t.Fatalf("%q", namesOfFindings(found))
+	}
+	wantFindings(t, failedCalls, withApprovals(changing(true), late))
+}
+
+func TestRowMustNotReferToNothingAfterAStepThatIsNotRetried(t *testing.T) {
+	replacing := func(removesLast bool) opener {
+		return onRedisFlow(func(db *redis.Client, _ string) error {
+			old, err := do(db, "hget", "app", "icon").Text()
+			if err != nil && !errors.Is(err, redis.Nil) {
+				return err
+			}
+			id := rand.Text()
+			steps := [][]any{{"set", "icon:" + id, "picture"}, {"del", "icon:" + old}, {"hset", "app", "icon", id}}
+			if removesLast {
+				steps[1], steps[2] = steps[2], steps[1]
+			}
+			for _, command := range steps {
+				if err := do(db, command...).Err(); err != nil {
+					return err
+				}
+			}
+			return nil
+		}, "/red", "/green")
+	}
+	dangles := func(f simtest.CrashFinding) bool {
+		return strings.Contains(f.FullPlan, "tried-once") && strings.Contains(f.Harms[0], "redis:app.icon does not match")
+	}
+	for _, removesLast := range []bool{false, true} {
+		if found := findingsOf(t, failedCalls, replacing(removesLast)); slices.ContainsFunc(found, dangles) == removesLast {
+			t.Errorf("if the old icon is removed last is %t, the findings are %q", removesLast, namesOfFindings(found))
+		}
+	}
+}
+
+func TestKnownLineHasOnlyTheCausesOfItsOwnHarm(t *testing.T) {
+	signingIn := func(cleansUp bool) opener {
+		return onRedisFlow(func(db *redis.Client, _ string) error {
+			if err := mail(""); err != nil {
+				return err
+			}
+			if isLinked, err := do(db, "exists", "link").Bool(); isLinked || err != nil {
+				return err
+			}
+			id := rand.Text()
+			if err := do(db, "sadd", "users", id).Err(); err != nil {
+				return err
+			}
+			err := do(db, "set", "link", id).Err()
+			if err != nil && cleansUp {
+				do(db, "srem", "users", id)
+			}
+			return err
+		}, "/signin")
+	}
+	options := likely(faults.LoseCall, faults.Crash)
+	before := findingsOf(t, options, signingIn(true))
+	wantFindings(t, options, knowing(before, signingIn(true)))
+	after := findingsOf(t, options, knowing(before, signingIn(false)))
+	if len(after) != 1 || !strings.HasSuffix(after[0].Name, " redis:users") {
+		t.Errorf("a failed call now leaves a user, and %d findings are new", len(after))
+	}
+}
+
+func TestPlainRepeatsDoNotCoverALateCopyThatUndoesAStep(t *testing.T) {
+	plans := onRedisFlow(func(db *redis.Client, step string) error {
+		return do(db, "set", "pro", step != "cancelled").Err()
+	}, "/paid", "/cancelled", "/renewed")
+	wantFindings(t, likely(), withApprovals(plans, "plain repeats"), "a repeat of POST /cancelled affects redis:pro")
+
+	stock := onRedisFlow(func(db *redis.Client, step string) error {
+		return do(db, "incrby", "stock", map[string]int{"buy": 1, "sell": -1}[step]).Err()
+	}, "/buy", "/sell")
+	wantFindings(t, likely(), withApprovals(stock, "plain repeats"))
+}
+
+func TestPeriodicJobIsNoWorkOfAStep(t *testing.T) {
+	sampling := func(every time.Duration, list string, serve func(*redis.Client) error) opener {
+		return flowing{
+			flow: posting("/pay"), every: every,
+			serve: func(_ context.Context, db *redis.Client, _ string) (string, error) { return "", serve(db) },
+			poll:  func(_ context.Context, db *redis.Client) { do(db, "rpush", list, "sample") },
+		}.open
+	}
+	inOneScript := func(db *redis.Client) error {
+		return do(db, "eval", `return redis.call("sadd", "payments", 17) == 1 and redis.call("rpush", "events", "paid") or 0`, 0).Err()
+	}
+	for _, every := range []time.Duration{9 * time.Second, 15 * time.Second, 21 * time.Second, 35 * time.Second} {
+		wantPass(t, failedCalls, sampling(every, "samples", inOneScript), "redis:samples")
+	}
+	wantPass(t, failedCalls, ignoring(sampling(15*time.Second, "samples", inOneScript), "redis:samples"), "")
+
+	// The step's own records in the job's list are still compared.
+	inTwoCalls := func(db *redis.Client) error {
+		if isNew, err := do(db, "sadd", "payments", 17).Bool(); !isNew {
+			return err
+		}
+		return do(db, "rpush", "events", "paid").Err()
+	}
+	wantPass(t, failedCalls, sampling(21*time.Second, "events", inOneScript), "redis:events")
+	wantFindings(t, failedCalls, sampling(21*time.Second, "events", inTwoCalls), "POST /pay stops halfway and loses redis:events")
+}
+
+func TestCallThatAHostHasRefusedIsNoRepeat(t *testing.T) {
+	exchanging := func(fallback string) opener {
+		return withApprovals(onRedisFlow(func(*redis.Client, string) error {
+			for _, form := range []string{"code=first", fallback} {
+				answer, err := http.Post("http://mail.example/token", "application/x-www-form-urlencoded", strings.NewReader(form))
+				if err != nil {
+					return err
+				}
+				if answer.Body.Close(); answer.StatusCode == http.StatusOK {
+					return nil
+				}
+			}
+			return errors.New("refused")
+		}, "/signin"), "plain repeats")
+	}
+	wantFindings(t, only(), exchanging("code=first&client_id=app&client_secret=made-up"))
+	found := wantFindings(t, only(), exchanging("code=first&force=yes"), "POST /signin changes POST mail.example/token")
+	if found[0].Severity == "at least once" {
+		t.Error(found[0].Story())
+	}
+}
+
+func TestFailureShowsNoSecret(t *testing.T) {
+	report, err := servicetest.Explore(likely(faults.LoseCall), onRedis(func(db *redis.Client, _ *http.Request) error {
+		if isNew, err := do(db, "hset", "smtp", "host", "relay", "password", "madeup-one").Bool(); !isNew {
+			return err
+		}
+		do(db, "setex", "api_token", 9, "madeup-two")
+		do(db, "hgetall", "smtp")
+		do(db, "get", "api_token")
+		answer, err := http.Post("http://mail.example/verify?api_key=madeup-three", "", strings.NewReader(`{"secret":"madeup-four"}`))
+		if err != nil {
+			return err
+		}
+		return answer.Body.Close()
+	}, "/connect"))
+	if err != nil || len(report.Failures) == 0 {
+		t.Fatal("the bug is not found:", err)
+	}
+	text := report.CrashTable.String()
+	for i := range report.Failures {
+		text += simtest.Describe(&report.Failures[i])
+	}
+	mustContain(t, text, "HSET smtp host relay password xxxxx", "api_key=xxxxx")
+	if strings.Contains(text, "madeup") {
+		t.Error(text)
+	}
+}
+
+func namesOfFindings(findings []simtest.CrashFinding) (names []string) {
+	for _, f := range findings {
+		names = append(names, f.Name+": "+f.Harms[0])
+	}
+	return names
+}
