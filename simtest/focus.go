@@ -48,6 +48,7 @@ func (c checkID) focusCommand(focus crashtable.Focus, seed uint64) string {
 
 // watcher is the person who waits for a Check.
 type watcher struct {
+	t    testing.TB
 	test string
 	// log is Options.log, which last got a status at logged.
 	log           func(line string)
@@ -59,8 +60,6 @@ type watcher struct {
 	// goes.
 	began    time.Time
 	nextHint time.Duration
-	// over is closed when the test has ended.
-	over chan struct{}
 }
 
 // attach lets the watcher follow and end the table of an application. Explore has no watcher.

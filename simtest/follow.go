@@ -23,9 +23,7 @@ const (
 )
 
 func newWatcher(t testing.TB, log func(line string)) *watcher {
-	w := &watcher{test: t.Name(), log: log, logged: time.Now(), began: time.Now(), nextHint: firstHint, over: make(chan struct{})}
-	t.Cleanup(func() { close(w.over) })
-	return w
+	return &watcher{t: t, test: t.Name(), log: log, logged: time.Now(), began: time.Now(), nextHint: firstHint}
 }
 
 // follow catches one Ctrl-C, so a second one ends the process as usual. spent says where the time
@@ -44,7 +42,11 @@ func (w *watcher) follow(spent func() string) (stop func()) {
 				w.hint(spent())
 			case <-interrupts:
 				w.isInterrupted.Store(true)
-				go w.exitIfStuck(interrupts)
+				over := make(chan struct{})
+				if w.test != "" { // an example has no real test
+					w.t.Cleanup(func() { close(over) })
+				}
+				go w.exitIfStuck(interrupts, over)
 				return
 			case <-stopped:
 				signal.Stop(interrupts)
@@ -71,11 +73,11 @@ func (w *watcher) hint(spent string) {
 	}
 }
 
-func (w *watcher) exitIfStuck(interrupts chan os.Signal) {
+func (w *watcher) exitIfStuck(interrupts chan os.Signal, over <-chan struct{}) {
 	time.Sleep(time.Second) // the processes that have started this one forward the signal too
 	signal.Stop(interrupts)
 	select {
-	case <-w.over:
+	case <-over:
 		return
 	case <-time.After(reportAfterInterrupt - time.Second):
 	}
