@@ -43,6 +43,19 @@ func (s testService) workOnJobs(ctx context.Context, db *mongo.Database) error {
 	var workers sync.WaitGroup
 	polling, stop := context.WithCancel(ctx)
 	defer stop()
+	if s.watches {
+		stream, err := db.Collection("jobs").Watch(ctx, mongo.Pipeline{{{Key: "$match", Value: bson.M{"operationType": "insert"}}}})
+		if err != nil {
+			return err
+		}
+		notified := s
+		notified.flaw = ""
+		workers.Go(func() {
+			for stream.Next(ctx) {
+				_ = notified.runJob(db) // another worker may be faster
+			}
+		})
+	}
 	for range 4 {
 		workers.Go(func() {
 			for polling.Err() == nil {
@@ -79,6 +92,8 @@ func (s testService) claimJob(ctx context.Context, jobs *mongo.Collection) (job 
 		filter["createdAt"] = bson.M{"$gt": time.Now().Add(-20 * time.Second)}
 	case "unfair":
 		order = "topic"
+	case "trusts-notifications": // it polls only for jobs whose lease has expired
+		filter["attempt"] = bson.M{"$exists": true}
 	case "limited": // no flaw: the twin of the next
 		filter["attempt"] = bson.M{"$not": bson.M{"$gte": maxJobAttempts}}
 	case "racy-takeover": // it takes a job over without checking that it is still free

@@ -76,3 +76,12 @@ func TestAWorkerThatExitsAtSIGTERMRepeatsItsCharge(t *testing.T) {
 	out := wantJobsTable(t, exitViolated, append(flags, "-abrupt"), "--only", "sigterm-in-handler")
 	wantParts(t, out, "FAIL  doubled in POST pay.example/charges")
 }
+
+func TestAQueueMustNotRelyOnItsNotifications(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	flags := append([]string{"-watches"}, keyedCharge...)
+	wantParts(t, wantJobsTable(t, exitHolds, flags, "--only", "dropped-notification"), "FAULT: drop a notification")
+	out := wantJobsTable(t, exitViolated, append(flags, "-flaw", "trusts-notifications"), "--only", "dropped-notification")
+	wantParts(t, out, "FAIL  lost in POST pay.example/charges", "Convergence: BROKEN")
+}

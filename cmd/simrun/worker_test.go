@@ -57,7 +57,9 @@ type testService struct {
 	// charge is how the handler calls its provider, and provider is that URL. See chargeCard.
 	charge, provider string
 	// ledger names another database for the ledger. pays adds to a field of the job.
-	ledger    string
+	ledger string
+	// watches makes a worker of the jobs wait on a change stream too.
+	watches   bool
 	pays      bool
 	retention time.Duration
 	topics    string
@@ -81,6 +83,7 @@ func runTestService(args []string) error {
 	flags.StringVar(&s.charge, "charge", "", "plain or keyed")
 	flags.StringVar(&s.provider, "provider", "https://pay.example", "with $NAME for a variable")
 	flags.StringVar(&s.ledger, "ledger", "", "the database of the ledger")
+	flags.BoolVar(&s.watches, "watches", false, "take a job when it is inserted")
 	flags.BoolVar(&s.pays, "pays", false, "add to the job's paidCents")
 	flags.DurationVar(&s.retention, "retention", 0, "of the history")
 	flags.StringVar(&s.topics, "topics", "order.created", "separated by commas")

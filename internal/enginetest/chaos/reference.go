@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -51,8 +52,8 @@ func newReference(runs []player.Data, ignored *outcome.Ignored, life *player.Lif
 		for _, record := range run.Records {
 			r.stored[record.Source] = true
 		}
-		for field := range run.Due {
-			r.due[field] = true
+		for field, remaining := range run.Due {
+			r.due[field] = r.due[field] || remaining > time.Minute // an earlier date is only the last lease
 		}
 	}
 	samples[0].Axis = outcome.Plain

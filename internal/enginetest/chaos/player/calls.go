@@ -98,13 +98,17 @@ func (l *incarnation) serveCall(ctx context.Context, call *provider.Call) bool {
 // isCallCompared reports whether a call is a side effect of a job. It remembers the call's name.
 func (l *incarnation) isCallCompared(call *provider.Call) bool {
 	r := l.run
-	if call.IsRead || l.name == publisher || r.options.Service.Ignored.Has(call.Name) {
+	profile := r.record.profile
+	switch {
+	case l.name == publisher || r.options.Service.Ignored.Has(call.Name):
 		return false
+	case call.IsRead:
+		profile.noteCall(&profile.reads, call.Name)
+		return false
+	case r.trial.Load() != nil && r.stage.Load() == nil:
+		profile.noteCall(&profile.idleCalls, call.Name)
 	}
-	if r.trial.Load() != nil && r.stage.Load() == nil {
-		r.record.profile.noteCallWithoutJob(call.Name)
-	}
-	if slices.Contains(r.record.profile.callsWithoutJob(), call.Name) {
+	if slices.Contains(profile.callsWithoutJob(), call.Name) {
 		return false
 	}
 	r.record.mu.Lock()

@@ -19,23 +19,29 @@ type Profile struct {
 	names commandNames
 
 	mu        sync.Mutex
-	idleCalls map[string]bool // made before a bench had its first job
+	idleCalls []string // made before a bench had its first job
+	reads     []string
 }
 
 // callsWithoutJob names the calls that cannot be compared, since no job causes them.
 func (p *Profile) callsWithoutJob() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.Sorted(maps.Keys(p.idleCalls))
+	return slices.Clone(p.idleCalls)
 }
 
-func (p *Profile) noteCallWithoutJob(name string) {
+// Reads names the workers' calls that are not compared because of their method, such as GET.
+func (p *Profile) Reads() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.idleCalls == nil {
-		p.idleCalls = map[string]bool{}
-	}
-	p.idleCalls[name] = true
+	return slices.Sorted(slices.Values(p.reads))
+}
+
+// noteCall adds a call to one of the profile's lists.
+func (p *Profile) noteCall(list *[]string, name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	*list = withOnce(*list, name)
 }
 
 // Life describes a job's way through a queue. The steps are named by their injection points.

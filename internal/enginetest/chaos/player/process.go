@@ -126,7 +126,7 @@ func (p *process) spawn(ctx context.Context, number int) (*incarnation, error) {
 	l.command = p.launch(l)
 	l.command.Stdout = l.output()
 	l.command.Stderr = io.MultiWriter(&l.stderr, l.output())
-	l.command.WaitDelay = time.Second // for children that outlive it
+	l.command.WaitDelay = closeLimit // a child that outlives its shell may still print
 	p.run.record.emit(journal.ProcessStarted, p.index, &journal.Life{Number: number})
 	if p.name != publisher {
 		l.remark("starts")

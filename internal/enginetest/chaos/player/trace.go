@@ -195,12 +195,15 @@ const maxLine = 16 << 10
 func (l *incarnation) output() io.Writer { return &outputWriter{incarnation: l} }
 
 func (w *outputWriter) Write(text []byte) (int, error) {
+	if !w.opaque || w.run.trial.Load() == nil {
+		return len(text), nil
+	}
 	for part := range bytes.Lines(text) {
 		w.pending = append(w.pending, part[:min(len(part), maxLine-len(w.pending))]...)
 		if !bytes.HasSuffix(part, []byte("\n")) {
 			continue
 		}
-		if line := strings.TrimRight(string(w.pending), "\r\n\t "); line != "" && w.opaque {
+		if line := strings.TrimRight(string(w.pending), "\r\n\t "); line != "" {
 			w.trace(Step{Kind: Output, Name: redact.Log(line, w.run.options.URI)})
 		}
 		w.pending = w.pending[:0]
