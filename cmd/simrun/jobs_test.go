@@ -21,7 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 )
 
-const jobLease = 700 * time.Millisecond
+const jobLease = time.Second
 
 func (s testService) publishJobs(ctx context.Context, db *mongo.Database) error {
 	count, err := strconv.Atoi(os.Getenv(player.EventsVariable))
@@ -51,8 +51,10 @@ func (s testService) workOnJobs(ctx context.Context, db *mongo.Database) error {
 		notified := s
 		notified.flaw = ""
 		workers.Go(func() {
-			for stream.Next(ctx) {
-				_ = notified.runJob(db) // another worker may be faster
+			for stream.Err() == nil && ctx.Err() == nil {
+				if stream.TryNext(ctx) {
+					_ = notified.runJob(db) // another worker may be faster
+				}
 			}
 		})
 	}

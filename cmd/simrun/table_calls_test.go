@@ -29,7 +29,7 @@ func TestADoubledChargeFailsOnMongoDB(t *testing.T) {
 	t.Parallel()
 	uri := localmongo.ForTest(t, localmongo.Config{Members: 1}).URI()
 	flags := []string{"--only", "crash-after-side-effect", "--mongodb", uri}
-	wantParts(t, wantJobsTable(t, exitViolated, []string{"-silent", "-charge", "plain"}, flags...), doubledCharge)
+	wantParts(t, wantJobsTable(t, exitViolated, []string{"-silent", "-charge", "plain", "-provider", "https://pay.example"}, flags...), doubledCharge)
 	wantParts(t, wantJobsTable(t, exitHolds, keyedCharge, flags...), "its idempotency key is known")
 	expectNoChaosDatabase(t, uri)
 }

@@ -81,7 +81,7 @@ func runTestService(args []string) error {
 	flags.StringVar(&s.flaw, "flaw", "", "a bug of that queue")
 	flags.BoolVar(&s.publish, "publish", false, "publish to that queue")
 	flags.StringVar(&s.charge, "charge", "", "plain or keyed")
-	flags.StringVar(&s.provider, "provider", "https://pay.example", "with $NAME for a variable")
+	flags.StringVar(&s.provider, "provider", "http://pay.example", "with $NAME for a variable")
 	flags.StringVar(&s.ledger, "ledger", "", "the database of the ledger")
 	flags.BoolVar(&s.watches, "watches", false, "take a job when it is inserted")
 	flags.BoolVar(&s.pays, "pays", false, "add to the job's paidCents")

@@ -53,8 +53,9 @@ type service struct {
 // minLease keeps the waits of a foreign queue above the noise of the machine.
 const minLease = 500 * time.Millisecond
 
-// samples is how many runs without faults make a reference.
-const samples = 3
+// samples is how many runs without faults make a reference, and sampleTries how often each is
+// repeated while a stall disturbs it.
+const samples, sampleTries = 3, 5
 
 // openService starts the first bench, and learns the reference of a single event.
 func (c *Config) openService(ctx context.Context, options player.Options, progress io.Writer) (*service, error) {
@@ -167,9 +168,9 @@ func (s *service) sample(events int) ([]*player.Round, error) {
 	for i := range samples {
 		trial := player.Sample(events, i == samples-1 && (s.queue == nil || s.benches() == 1))
 		group.Go(func() (err error) {
-			for range rowTries { // a stall can cost a lease, and so is a fault
+			for range sampleTries { // a stall can cost a lease, and so is a fault
 				rounds[i], err = s.pool.try(trial)
-				if err != nil || rounds[i].Slow <= rounds[i].Lease/2 {
+				if err != nil || (rounds[i].Slow <= rounds[i].Lease/2 && !s.pool.first.HasReclaimed(rounds[i])) {
 					break
 				}
 			}

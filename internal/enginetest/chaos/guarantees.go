@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -63,7 +64,7 @@ func guaranteeChecks(row string, round *player.Round, life *player.Life, harms [
 		count := fmt.Sprintf("expected %d attempts; saw %d", fewest, attempts)
 		switch {
 		case life.Attempts == 0:
-		case attempts > most && hasStalled:
+		case attempts > most && (hasStalled || hasOutlivedLease(round, life)):
 			round.Unreached = stalled
 		case attempts > most:
 			checks = append(checks, newCheck(nextAttempt, "the handler has started too often: "+count))
@@ -74,6 +75,22 @@ func guaranteeChecks(row string, round *player.Round, life *player.Life, harms [
 		}
 	}
 	return checks
+}
+
+// hasOutlivedLease reports whether the attempt after the fault has lost its lease too, because its
+// handler was slow. The next claim then comes about a lease later, and is no double retry.
+func hasOutlivedLease(round *player.Round, life *player.Life) bool {
+	var claims []time.Duration
+	for _, step := range round.Trace[round.Trace.FirstFault():] {
+		switch {
+		case step.Kind != player.Command || !step.Changes:
+		case step.Name == life.Claim:
+			claims = append(claims, step.At)
+		case slices.Contains(life.Ends, step.Name) && len(claims) < 2:
+			return false
+		}
+	}
+	return len(claims) > 1 && claims[1]-claims[0] > round.Lease/2
 }
 
 const stalled = "a stall of the machine may have changed the outcome"
@@ -226,6 +243,8 @@ func (g *guarantee) verdict(all []*Report, isForeign bool) (line string, isCheck
 			why = "it has not run"
 		case all[i].Result.Skipped != "":
 			why = strings.TrimPrefix(strings.TrimPrefix(all[i].Result.Skipped, notCheckedPrefix), inconclusivePrefix)
+		case isForeign && all[i].life.Attempts == 0 && g.keys[0] != convergence:
+			why = "the number of handlers that start varies even without a fault"
 		case !slices.ContainsFunc(all[i].Result.Checks, func(c reports.Check) bool { return g.isCheckedBy(c) && !c.Vacuous() }):
 			why = "its run leaves the answer open"
 		}

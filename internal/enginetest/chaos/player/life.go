@@ -87,6 +87,28 @@ func (r *run) life() *Life {
 // LearnLife takes rounds without faults, each with one event in each topic. All benches of the
 // profile use the result from then on.
 func (b *Bench) LearnLife(rounds []*Round) *Life {
+	life := b.lifeIn(rounds)
+	b.run.record.profile.life.Store(life)
+	return life
+}
+
+// HasReclaimed reports whether a job was claimed twice in a round without faults. On a busy machine
+// a lease can expire by itself, and such a round is no reference.
+func (b *Bench) HasReclaimed(round *Round) bool {
+	life := b.lifeIn([]*Round{round})
+	claimed := map[string]bool{}
+	for _, step := range life.work(round.Trace) {
+		if step.Name == life.Claim && step.ID != "" && round.Foreign {
+			if claimed[step.ID] {
+				return true
+			}
+			claimed[step.ID] = true
+		}
+	}
+	return false
+}
+
+func (b *Bench) lifeIn(rounds []*Round) *Life {
 	r := b.run.record
 	life := &Life{
 		Results: map[string]bool{}, Final: map[string]bool{}, Claimed: map[string]bool{},
@@ -116,7 +138,6 @@ func (b *Bench) LearnLife(rounds []*Round) *Life {
 			life.Takes = max(life.Takes, work[len(work)-1].At-work[0].At)
 		}
 	}
-	r.profile.life.Store(life)
 	return life
 }
 
