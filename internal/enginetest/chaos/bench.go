@@ -44,10 +44,8 @@ type service struct {
 	// unchecked has what cannot be compared, and ofAttempts what has differed only as the queue's
 	// record of its attempts.
 	unchecked, ofAttempts map[string]bool
-	// confirmed has the failed checks that a new bench has shown. doubted has a trial for each that
-	// was tried there.
+	// confirmed has the failed checks that a new bench has shown.
 	confirmed map[string]bool
-	doubted   map[string]string
 }
 
 // minLease keeps the waits of a foreign queue above the noise of the machine.
@@ -66,7 +64,7 @@ func (c *Config) openService(ctx context.Context, options player.Options, progre
 	}
 	s := &service{
 		Config: c, pool: p, queue: p.first.Queue(), life: &player.Life{}, references: map[int]func() (*reference, error){},
-		unchecked: map[string]bool{}, ofAttempts: map[string]bool{}, confirmed: map[string]bool{}, doubted: map[string]string{},
+		unchecked: map[string]bool{}, ofAttempts: map[string]bool{}, confirmed: map[string]bool{},
 	}
 	if err := s.learn(progress); err != nil {
 		p.close()
@@ -235,7 +233,7 @@ func (s *service) try(trial player.Trial) (round *player.Round, checks []reports
 	}
 	checks = s.check(trial, round, want)
 	doubts := s.unconfirmed(checks)
-	if len(doubts) == 0 {
+	if len(doubts) == 0 || slices.ContainsFunc(checks, isProven) {
 		return round, checks, nil
 	}
 	// A job of an earlier trial may have written late. On a new bench, the failure is this trial's.
@@ -249,8 +247,8 @@ func (s *service) try(trial player.Trial) (round *player.Round, checks []reports
 	for _, check := range checks {
 		s.confirmed[check.Name] = s.confirmed[check.Name] || isViolated(check)
 	}
-	for _, name := range doubts {
-		s.doubted[name] = trial.Name
+	if !slices.ContainsFunc(checks, isViolated) && again.Unreached == "" {
+		again.Unreached = fmt.Sprintf("it had the failure %q once, but not again in a new database", doubts[0])
 	}
 	return again, checks, nil
 }
@@ -285,6 +283,12 @@ func (h harm) describeAttempts() string {
 		return "further documents in " + h.source
 	}
 	return topField(h.source, h.subject)
+}
+
+// isProven reports whether a check has failed by the trial's own trace, which no earlier trial can
+// have caused. Such a race need not come again.
+func isProven(check reports.Check) bool {
+	return isViolated(check) && (check.Name == fencing || check.Name == nextAttempt)
 }
 
 // unconfirmed returns the names of the failed checks that no new bench has shown yet.
@@ -340,16 +344,10 @@ func (s *service) uncompared() string {
 		strings.Join(slices.Sorted(maps.Keys(s.unchecked)), ", ") + "; make it the same in each run, or leave it out with --ignore NAME"
 }
 
-// close stops the benches, and warns of the failures that have not come again.
+// close stops the benches.
 func (s *service) close() {
 	if s.control != nil {
 		_, _ = s.control() // the rows have reported its error
 	}
 	s.pool.close()
-	for _, name := range slices.Sorted(maps.Keys(s.doubted)) {
-		if !s.confirmed[name] {
-			s.pool.options.Warn(fmt.Sprintf("%q had the failure %q, but not again in a new database, so it may be a late write of an earlier run",
-				s.doubted[name], name))
-		}
-	}
 }

@@ -52,8 +52,10 @@ func guaranteeChecks(row string, round *player.Round, life *player.Life, harms [
 	switch row {
 	case player.HeartbeatStall:
 		problem, isOpen := staleChange(round.Trace, life)
-		hasTried := slices.ContainsFunc(round.Trace, func(s player.Step) bool { return s.IsStale && slices.Contains(life.Ends, s.Name) })
-		if problem == "" && hasStalled && !hasTried {
+		end := slices.IndexFunc(round.Trace, func(s player.Step) bool { return s.IsStale && slices.Contains(life.Ends, s.Name) })
+		// If the job has changed hands again before that end, the end has shown nothing.
+		isLate := end >= 0 && countClaims(round.Trace[round.Trace.FirstFault():end], life) > max(1, life.Attempts)
+		if problem == "" && (isLate || (end < 0 && hasStalled)) {
 			round.Unreached = stalled
 		} else if problem != "" || !isOpen {
 			checks = append(checks, newCheck(fencing, problem))
@@ -75,6 +77,15 @@ func guaranteeChecks(row string, round *player.Round, life *player.Life, harms [
 		}
 	}
 	return checks
+}
+
+func countClaims(trace player.Trace, life *player.Life) (count int) {
+	for _, step := range trace {
+		if step.Kind == player.Command && step.Name == life.Claim && step.Changes {
+			count++
+		}
+	}
+	return count
 }
 
 // hasOutlivedLease reports whether the attempt after the fault has lost its lease too, because its

@@ -49,7 +49,7 @@ func TestATraceDecidesAGuaranteeUnlessAStallLeavesItOpen(t *testing.T) {
 		{player.HeartbeatStall, first + takeover + ", a heartbeat stale", time.Minute, "fencing: true"},
 		{player.HeartbeatStall, first + takeover + ", a end stale refused, b end", time.Minute, "fencing: false"},
 		{player.HeartbeatStall, first + takeover + ", a end stale 2", 0, "fencing: false"},
-		{player.HeartbeatStall, first + takeover + ", a claim stale, a end stale", 0, "fencing: false"},
+		{player.HeartbeatStall, first + takeover + ", a claim stale, a end stale", 0, stalled},
 		{player.HeartbeatStall, first + takeover, time.Minute, stalled},
 		{player.CrashDuringHandler, first + takeover, 0, "next attempt: false"},
 		{player.CrashDuringHandler, first, 0, "next attempt: true"},

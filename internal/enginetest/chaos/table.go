@@ -199,5 +199,8 @@ func (t *Table) runScenario(ctx context.Context, options player.Options, name st
 
 // isSpoiled reports whether a run was skipped, perhaps only because the machine stalled.
 func (r *Report) isSpoiled() bool {
-	return r.Result.Status() == reports.Skipped && r.stall > 0 && (r.Result.Inconclusive || !r.isForeign)
+	if r.isForeign {
+		return r.Result.Status() == reports.Skipped && r.Result.Inconclusive
+	}
+	return r.Result.Status() == reports.Skipped && r.stall > 0
 }
