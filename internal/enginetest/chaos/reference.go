@@ -60,9 +60,7 @@ func newReference(runs []player.Data, ignored *outcome.Ignored, life *player.Lif
 	form, learned := outcome.Learn([][]outcome.Sample{samples}, ignored)
 	r.form = form
 	r.want = learned[0].Ends[0]
-	for _, race := range learned[0].Races {
-		r.unsteady = append(r.unsteady, race.Subjects()...)
-	}
+	r.unsteady = learned[0].Varying
 	return r
 }
 
