@@ -139,6 +139,15 @@ func TestLastAnswerAfterAFaultIsCompared(t *testing.T) {
 	wantFindings(t, failedCalls, knowing(found, quoting(`{"cents": 0, "new": %d}`)))
 	wantPass(t, failedCalls, quoting(""), "")
 	wantPass(t, failedCalls, quoting(`{"cents": 0, "new": %d, "warning": "no price yet"}`), "")
+
+	// A random value is not the same in the references, even if it looks like a word in this run.
+	wantPass(t, failedCalls, flowing{flow: posting("/quote"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+		trace := rand.Text()
+		if do(db, "exists", "prices").Err() != nil {
+			trace = "DRBWPTBVPAFRBNAJOP"
+		}
+		return `{"trace": "` + trace + `"}`, db.SAdd(ctx, "quotes", "ada").Err()
+	}}.open, "")
 }
 
 func TestRowsOfABrokenUploadMustBeThereAfterItsRetry(t *testing.T) {
@@ -261,7 +270,7 @@ func TestPeriodicJobIsNoWorkOfAStep(t *testing.T) {
 	inOneScript := func(db *redis.Client) error {
 		return do(db, "eval", `return redis.call("sadd", "payments", 17) == 1 and redis.call("rpush", "events", "paid") or 0`, 0).Err()
 	}
-	for _, every := range []time.Duration{9 * time.Second, 15 * time.Second, 21 * time.Second, 35 * time.Second} {
+	for _, every := range []time.Duration{9 * time.Second, 15 * time.Second, 21 * time.Second, 24 * time.Second} {
 		wantPass(t, failedCalls, sampling(every, "samples", inOneScript), "redis:samples")
 	}
 	wantPass(t, failedCalls, ignoring(sampling(15*time.Second, "samples", inOneScript), "redis:samples"), "")

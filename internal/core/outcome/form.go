@@ -24,6 +24,9 @@ const (
 	markBegin = "‹"
 )
 
+// IsMasked reports whether a value in canonical form has a word that differs between runs.
+func IsMasked(value string) bool { return strings.Contains(value, markBegin) }
+
 // Form is the canonical form of an application's state. It is read-only once it is learned. The
 // zero value takes everything literally.
 type Form struct {

@@ -53,7 +53,8 @@ func (l *Library) wrongAnswer(s observed.Step, index int, usual *Reference) outc
 	}
 	paths := slices.DeleteFunc(told.differsFrom(want), func(path string) bool {
 		isOfRepeat := told[path] == again[path] || (again[path] != want[path] && s.Copies[0].Tries > 1)
-		return isOfRepeat || effortField.MatchString(path) || !l.agreeOn(usual, index, path)
+		isRandom := outcome.IsMasked(want[path]) && told[path] != "" && told[path] != "0" // it may look like a word
+		return isOfRepeat || isRandom || effortField.MatchString(path) || !l.agreeOn(usual, index, path)
 	})
 	// An answer that says what has gone wrong is true, although it is not the usual one.
 	isCandid := slices.ContainsFunc(paths, func(path string) bool {
