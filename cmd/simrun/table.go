@@ -24,10 +24,10 @@ for a dropped notification. Each row is one run of a scenario.
 
 The runs are simulated, unless --mongodb or --worker asks for real processes.
 "simrun help chaos" has the values of --mongodb. Your service can be a worker of
-any queue on MongoDB. Each run must leave the documents, and make the HTTP calls,
-of a run without faults. No call leaves the machine. Further rows stop a handler
-with SIGTERM, and let a job kill its worker each time. The result says whether
-convergence, fencing and one next attempt hold.`,
+any queue on MongoDB. Each run must leave the documents, and make the HTTP
+calls, of a run without faults. No call leaves the machine. Further rows stop a
+handler with SIGTERM, and let a job kill its worker each time. The result says
+whether convergence, fencing and one next attempt hold.`,
 	examples: `  simrun table
   simrun table --report out
   simrun table --variant at-most-once,unordered,1
