@@ -90,6 +90,15 @@ func TestADirectConnectionIsRefusedUntilItIsRoutedOrExcepted(t *testing.T) {
 	wantParts(t, wantJobsTable(t, exitHolds, direct, append(only, "--allow", address)...), "Not recorded, because of --allow: "+address)
 }
 
+func TestACallThatNeverSucceedsIsNotCompared(t *testing.T) {
+	t.Parallel()
+	mock := httptest.NewServer(http.NotFoundHandler())
+	defer mock.Close()
+	out := wantJobsTable(t, exitViolated, []string{"-silent", "-charge", "careless"},
+		"--only", "crash-after-side-effect", "--mock", "pay.example="+mock.URL)
+	wantParts(t, out, "POST pay.example/charges gets the status 404", "INCONCLUSIVE")
+}
+
 func TestAFieldOfTheJobAndAnotherDatabaseAreCompared(t *testing.T) {
 	t.Parallel()
 	out := wantJobsTable(t, exitViolated, []string{"-silent", "-pays", "-write", "insert", "-ledger", "accounting"},
@@ -139,6 +148,19 @@ func TestADatabaseWithDocumentsIsNeverChanged(t *testing.T) {
 	flags := []string{"-silent", "-write", "upsert"}
 	wantParts(t, wantJobsTable(t, exitUsage, flags, "--mongodb", uri, "--database", "shop", "--parallel", "1"), "shop already has documents in jobs")
 	wantParts(t, wantJobsTable(t, exitUsage, append(flags, "-ledger", "shop"), "--mongodb", uri), "writes to the database shop")
+	wantUnchanged()
+}
+
+func TestAPublisherThatIgnoresItsConnectionStringChangesNothing(t *testing.T) {
+	if err := netguard.Available(); err != nil {
+		t.Skip(err)
+	}
+	t.Parallel()
+	uri, wantUnchanged := usersServer(t)
+	worker := service(t, "-jobs", "-silent", "-write", "upsert")
+	out := wantTable(t, exitViolated, worker, "--only", "crash-before-handler",
+		"--publisher", player.URIVariable+"='"+strings.Replace(uri, "/?", "/shop?", 1)+"' "+worker+" -publish")
+	wantParts(t, out, "publisher connects to the MongoDB at", "--uri-env", "INCONCLUSIVE")
 	wantUnchanged()
 }
 

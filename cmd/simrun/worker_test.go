@@ -80,7 +80,7 @@ func runTestService(args []string) error {
 	flags.BoolVar(&s.jobs, "jobs", false, "work on a queue that does not follow the protocol")
 	flags.StringVar(&s.flaw, "flaw", "", "a bug of that queue")
 	flags.BoolVar(&s.publish, "publish", false, "publish to that queue")
-	flags.StringVar(&s.charge, "charge", "", "plain or keyed")
+	flags.StringVar(&s.charge, "charge", "", "plain, keyed, or careless, which ignores the status")
 	flags.StringVar(&s.provider, "provider", "http://pay.example", "with $NAME for a variable")
 	flags.StringVar(&s.ledger, "ledger", "", "the database of the ledger")
 	flags.BoolVar(&s.watches, "watches", false, "take a job when it is inserted")
@@ -213,7 +213,7 @@ func (s testService) chargeCard(ctx context.Context, event string) error {
 	if err != nil {
 		return err
 	}
-	if answer.StatusCode != http.StatusOK {
+	if answer.StatusCode != http.StatusOK && s.charge != "careless" {
 		err = errors.New(answer.Status)
 	}
 	return errors.Join(err, answer.Body.Close())

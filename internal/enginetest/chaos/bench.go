@@ -97,6 +97,12 @@ func (s *service) learn(progress io.Writer) error {
 			"check --publisher, and name the queue's collections with --queue", player.ErrInconclusive)
 	}
 	base := s.newReference(rounds)
+	for _, step := range rounds[0].Trace { // if it has no effect, no repetition would show
+		if step.IsRejected && !base.stored[step.Name] {
+			return fmt.Errorf("%w: without any fault, %s gets the status %s, so it has no effect that could be compared; "+
+				"check your mock, or leave the call out with --ignore %[2]q", player.ErrInconclusive, step.Name, step.Result)
+		}
+	}
 	s.references[1] = func() (*reference, error) { return base, nil }
 	s.collections = slices.DeleteFunc(slices.Clone(s.plain.Data.Sources), func(name string) bool {
 		return slices.Contains(base.unsteady, name) || slices.Contains(s.life.LeftOut, name)

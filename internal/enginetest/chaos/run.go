@@ -53,6 +53,7 @@ func (c *Config) open(ctx context.Context) (options player.Options, db database,
 		for _, command := range append([]string{c.Service.Publisher, c.Service.Load}, c.Service.Workers...) {
 			redact.RememberCommand(command)
 		}
+		redact.RememberEnvironment(urlSecrets(c.Service.Settings()))
 	}
 	c.Again = redact.Known(strings.ReplaceAll(c.Again, db.uri, redact.URI(db.uri)))
 	options = player.Options{URI: db.uri, Database: c.Database, StepDown: c.StepDown, Self: []string{simrun, "work"}, Primary: db.primary}

@@ -4,10 +4,12 @@ package player
 // has done is a part of the data. A connection that would go past the provider ends the run.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -42,17 +44,41 @@ func (l *incarnation) startProgram() (err error) {
 }
 
 // mayConnect allows what the run sees, and what the user has excepted. A publisher, and a worker in
-// a random run, may also reach this machine: nothing that they do there would be compared.
+// a random run, may also reach this machine: nothing that they do there would be compared. They
+// may not reach a MongoDB there, which has the user's data.
 func (l *incarnation) mayConnect(to netip.AddrPort) bool {
 	r := l.run
 	isOwn := to.String() == l.proxy.Addr().String() || "http://"+to.String() == r.reports || l.endpoint.Listens(to)
 	isCompared := l.name != publisher && r.trial.Load() != nil
-	if isOwn || (to.Addr().IsLoopback() && !isCompared) || r.options.Service.Routes.AllowsDirect(r.context, to) {
+	if isOwn || r.options.Service.Routes.AllowsDirect(r.context, to) {
+		return true
+	}
+	if isMongoPort(to.Port(), append(r.options.Service.Settings(), r.options.URI)) {
+		r.fail(fmt.Errorf("%w: %s connects to the MongoDB at %s, which may hold your data, so that was refused; "+
+			"it must read its connection string from %s, or from the variable that you name with --uri-env NAME",
+			ErrInconclusive, l.name, to, cmp.Or(r.options.Service.URIVariable, URIVariable)))
+		return false
+	}
+	if to.Addr().IsLoopback() && !isCompared {
 		return true
 	}
 	r.fail(fmt.Errorf("%w: %s connects to %s directly, so that was refused: what it does there cannot be checked; "+
 		"give its client a URL with --url-env NAME, or except it with --allow %[3]s", ErrInconclusive, l.name, to))
 	return false
+}
+
+// mongoHosts matches a connection string, with its hosts in the first group.
+var mongoHosts = regexp.MustCompile(`mongodb://(?:[^\s/]*@)?([^\s/?"']+)`)
+
+// isMongoPort reports whether a port is one of MongoDB's defaults, or that of a connection string
+// in one of the texts. A connection shows no host name, so only the port is compared.
+func isMongoPort(port uint16, texts []string) bool {
+	for _, match := range mongoHosts.FindAllStringSubmatch(strings.Join(texts, " "), -1) {
+		if strings.Contains(match[1]+",", fmt.Sprintf(":%d,", port)) {
+			return true
+		}
+	}
+	return port >= 27017 && port <= 27019
 }
 
 // serveCall injects the faults that are due at a call, and reports whether it gets its answer.
@@ -76,7 +102,8 @@ func (l *incarnation) serveCall(ctx context.Context, call *provider.Call) bool {
 	result := l.inExperiment(ctx, step, func() effect {
 		return l.withFaults(call.Name, 0, func() (effective bool) {
 			performed := call.Perform()
-			step.Changes = performed.Status < http.StatusBadRequest && !performed.IsRepeat
+			step.IsRejected = performed.Status >= http.StatusBadRequest
+			step.Changes = !step.IsRejected && !performed.IsRepeat
 			step.Result = fmt.Sprint(performed.Status)
 			if performed.IsRepeat {
 				step.Result += ", no effect: its idempotency key is known"

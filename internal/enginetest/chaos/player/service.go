@@ -63,6 +63,11 @@ var Judged = []string{"I1", "I2", "I3", "I4", "I6", "I15"}
 // The others need the program's options, or describe only the engine of this module.
 var JudgedWithHandlers = []string{"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I9", "I10", "I11", "I14", "I15", "I16"}
 
+// Settings returns the service's commands, and the environment that they inherit.
+func (s *Service) Settings() []string {
+	return slices.Concat(s.Workers, []string{s.Publisher, s.Load}, os.Environ())
+}
+
 // version returns the i-th worker's command.
 func (s *Service) version(p *process, i int) string {
 	if s.Replace {

@@ -53,6 +53,8 @@ type Step struct {
 	Fields         []string
 	// IsStale says that a holder sent the command after another worker had taken its job.
 	IsStale bool
+	// IsRejected says that the server of a call has answered with a status of 400 or more.
+	IsRejected bool
 }
 
 // IsBy reports whether both steps are of one operating-system process.
