@@ -101,9 +101,29 @@ func (e *BlockedError) Error() string {
 		e.Topic, e.EventID, e.Failures, e.RetryAt.UTC().Format(time.RFC3339), e.LastError)
 }
 
-// UndiscoveredError reports that events of a topic may have expired undelivered, because no replica
-// of the group scanned for longer than Options.EventRetention. That takes a publisher that sets a
-// TTL: Pulse, or one with Options.ExpireUnfinished. One process passes the error to its
+// StuckError reports that a topic stands still: a handler hangs, a delayed event or a failure holds
+// up others, the database refuses writes or its clock was set back, or no worker is free.
+type StuckError struct {
+	Topic string
+	// Reason says why, in words that can follow the topic's name.
+	Reason string
+	// HeldKeys are up to ten ordering keys that wait for a failed delivery.
+	HeldKeys []string
+	// LastError is what this process has lately passed to Options.OnError, or nil.
+	LastError error
+}
+
+func (e *StuckError) Error() string {
+	text := fmt.Sprintf("fencepost: topic %s %s", e.Topic, e.Reason)
+	if e.LastError != nil {
+		text += "; the last error of this process: " + e.LastError.Error()
+	}
+	return text
+}
+
+// UndiscoveredError reports that events of a topic may have been deleted before the group scanned
+// for them. Either the group has Options.ExpireUnfinished, or Pulse has published them with a TTL
+// that ended while no engine was running. A replica of the group passes the error to its
 // Options.OnError. The subscription keeps it in the field "undiscovered".
 type UndiscoveredError struct {
 	ConsumerGroup, Topic string

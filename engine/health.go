@@ -9,20 +9,25 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/inspect"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 // Health returns nil if the engine does its work. It fails for the reasons of [Engine.Ready], and
-// with a [*BlockedError] if a failing event has held up an ordered topic for a minute. Alert on it.
-// For a readiness probe use Ready: one event blocks its topic in all replicas at once.
+// for each subscribed topic in which work that should run has not moved for a minute, or for three
+// poll intervals if that is longer. The error is a [*BlockedError] if an ordered topic's head keeps
+// failing, and otherwise a [*StuckError]. A paused topic has no work that should run.
+//
+// Alert on Health. It sends up to three small queries for each topic. For a readiness probe use
+// Ready: a topic stands still in all replicas at once.
 func (e *Engine) Health(ctx context.Context) (err error) {
 	e.process.Host.Enter(func() {
 		err = e.ready(ctx)
 		if err == nil {
-			err = e.blockedTopics(ctx)
+			err = e.stuckTopics(ctx)
 		}
 	})
 	return err
@@ -81,34 +86,25 @@ func (e *Engine) warnOfPulse(ctx context.Context) error {
 	return err
 }
 
-// blockedAfter is how long this process must have seen one event hold up a topic.
-const blockedAfter = time.Minute
-
-// blockedTopics returns a BlockedError for each ordered topic whose head is being retried. It asks
-// the database only about heads that a worker has long been unable to claim.
-func (e *Engine) blockedTopics(ctx context.Context) error {
-	var heads []lifecycle.Delivery
+// stuckTopics returns an error for each topic that stands still.
+func (e *Engine) stuckTopics(ctx context.Context) (all error) {
+	read := func(query store.Command) (store.Reply, error) { return e.process.Run(ctx, query) }
 	for _, topic := range e.topics.Subscribed() {
-		if timers := topic.Timers; timers.LastHead != "" && !topic.Paused && e.process.Now()-timers.HeadSince >= blockedAfter {
-			heads = append(heads, lifecycle.Delivery{ID: timers.LastHead})
-		}
-	}
-	if len(heads) == 0 {
-		return nil
-	}
-	query := e.process.Commands.LastAttempts(heads)
-	query.Point = protocol.HealthCheck
-	reply, err := e.process.Run(ctx, query)
-	byDelivery := func(a lifecycle.Attempt) string { return a.DeliveryID }
-	for _, attempts := range lifecycle.GroupBy(lifecycle.DecodeAttempts(reply.Documents), byDelivery) {
-		last := attempts[len(attempts)-1]
-		if last.Status == lifecycle.Pending && len(attempts) > 1 {
-			failed := attempts[len(attempts)-2]
-			err = errors.Join(err, &BlockedError{
-				Topic: last.Topic, EventID: last.EventID, Failures: int(failed.Number),
-				LastError: document.Text(failed.Error, "message"), RetryAt: last.DueAt.Time(),
+		found, err := inspect.CheckTopic(read, e.process.Commands, topic.Name, topic.Policy.ByKey)
+		switch {
+		case err != nil:
+			return errors.Join(all, err)
+		case found.Failed.ID != "":
+			all = errors.Join(all, &BlockedError{
+				Topic: topic.Name, EventID: found.Failed.EventID, Failures: int(found.Failed.Number),
+				LastError: document.Text(found.Failed.Error, "message"), RetryAt: found.Retry.DueAt.Time(),
+			})
+		case found.Reason != "":
+			all = errors.Join(all, &StuckError{
+				Topic: topic.Name, Reason: found.Reason, HeldKeys: found.HeldKeys,
+				LastError: e.process.RecentError(max(time.Minute, 2*e.options.PollInterval)),
 			})
 		}
 	}
-	return err
+	return all
 }

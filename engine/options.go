@@ -42,18 +42,19 @@ type Options struct {
 	// ConsumerGroup names the group of this process. Each group gets every event of its topics, and
 	// its replicas share the work.
 	ConsumerGroup string
-	// CollectionPrefix precedes ".events", ".subscriptions", ".deliveries" and ".history".
-	// Default "orionjs.pulse".
+	// CollectionPrefix precedes ".events", ".subscriptions", ".deliveries", ".history" and
+	// ".coordination". Default "orionjs.pulse".
 	CollectionPrefix string
 	// PublishWithDefaults encodes the data of events with the defaults of package bson, not with
 	// the database's registry and BSON options. Those still decode the events of other publishers.
 	// Set it while some consumers lack them.
 	PublishWithDefaults bool
 
-	// EventRetention is how long an event is kept at least, after its publication and delay. It
-	// stays beyond that until every subscribed group has handled it, or an operator has skipped or
-	// dismissed it. Running engines delete it then, so a database without one keeps its events. It
-	// must exceed the longest publication. Default 7 days; KeepForever keeps every event.
+	// EventRetention is how long an event is kept at least, after its publication and delay. The
+	// longest applies among that of its publisher and those of the topic's groups. A group's is
+	// that of the replica that has subscribed last. An event stays beyond that until every group has
+	// finished it, and while its topic has no group. Running engines delete it then, so a database
+	// without one keeps its events. Default 7 days; KeepForever keeps every event.
 	EventRetention time.Duration
 	// HistoryRetention is how long a delivery and its attempts are kept after it has succeeded, or
 	// was skipped or dismissed. A failed one stays until it is retried or dismissed. It must exceed
@@ -61,10 +62,9 @@ type Options struct {
 	// delivered again. Below an hour, polling cannot find the late event of a dead publisher.
 	// Any running engine deletes it then. Default 7 days; KeepForever keeps all history.
 	HistoryRetention time.Duration
-	// ExpireUnfinished loses work to bound the storage, as Pulse does: an event is deleted after
-	// EventRetention even if a group has not handled it, and a failed delivery after
-	// HistoryRetention. Set it in the publishers and in all consumers of a topic. A process without
-	// it protects the events of its topics.
+	// ExpireUnfinished loses this group's work to bound the storage, as Pulse does: the group holds
+	// no event beyond its retention, and its failed deliveries go after HistoryRetention. It costs
+	// no other group an event. In a publisher, it lets the events of a topic without a group go.
 	ExpireUnfinished bool
 	// PollInterval is how often a process scans for work and runs recovery without a notification.
 	// Default 3 s, at least 1 ms, at most 24 h.

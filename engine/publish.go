@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"go.opentelemetry.io/otel/trace"
 
@@ -29,6 +30,10 @@ type PublishOptions struct {
 	// position, so later ones wait with it. Consumers of Pulse ignore the delay.
 	// Default, and if negative: none. At most 100 years.
 	Delay time.Duration
+	// OrderingKey names what the event is about, such as a customer. A group with
+	// SubscribeOptions.OrderByKey handles the events of one key in order. Other groups ignore it.
+	// Default: none. At most 1,000 bytes of UTF-8.
+	OrderingKey string
 }
 
 // Publish stores an event and returns its ID. After a nil error the event is durable, and every
@@ -38,7 +43,8 @@ type PublishOptions struct {
 // If the outcome of the write is unknown, as after a lost connection or ten seconds of silence,
 // Publish resends the event under the same ID, which cannot store it twice. If three tries fail,
 // which takes at most about three minutes, the event may or may not be stored. Publishing again
-// then creates a second event, unless it has a PublishOptions.Key.
+// then creates a second event, unless it has a PublishOptions.Key. Every error after which an event
+// may be stored wraps store.ErrUnknownOutcome.
 //
 // A stored event is delivered even if Publish has failed or its process has died. If the write was
 // slow and its notification is lost too, that takes up to three minutes and a poll, and the write
@@ -51,6 +57,7 @@ func (t Topic[T]) Publish(ctx context.Context, e *Engine, data T, options ...Pub
 	for _, option := range options {
 		maps.Copy(merged.Headers, option.Headers)
 		merged.Key, merged.Delay = cmp.Or(option.Key, merged.Key), cmp.Or(option.Delay, merged.Delay)
+		merged.OrderingKey = cmp.Or(option.OrderingKey, merged.OrderingKey)
 	}
 	ctx, span := e.process.Telemetry.StartPublish(ctx, t.name, merged.Headers)
 	defer func() { endSpan(span, err) }()
@@ -65,10 +72,11 @@ func (t Topic[T]) Publish(ctx context.Context, e *Engine, data T, options ...Pub
 
 // Message is one event of [Topic.PublishAll].
 type Message[T any] struct {
-	Data    T
-	Headers map[string]string
-	Key     string        // see PublishOptions.Key
-	Delay   time.Duration // see PublishOptions.Delay
+	Data        T
+	Headers     map[string]string
+	Key         string        // see PublishOptions.Key
+	Delay       time.Duration // see PublishOptions.Delay
+	OrderingKey string        // see PublishOptions.OrderingKey
 }
 
 // PublishAll stores many events, with one command per thousand, and returns their IDs in the order
@@ -90,7 +98,7 @@ func (t Topic[T]) PublishAll(ctx context.Context, e *Engine, messages []Message[
 		headers := map[string]string{}
 		maps.Copy(headers, message.Headers)
 		maps.Copy(headers, traceHeaders) // replaces those of a forwarded event, as Publish does
-		encoded[i], err = encode(e, t.name, message.Data, PublishOptions{headers, message.Key, message.Delay})
+		encoded[i], err = encode(e, t.name, message.Data, PublishOptions{headers, message.Key, message.Delay, message.OrderingKey})
 		if err != nil {
 			return nil, fmt.Errorf("%w (message %d of %d)", err, i+1, len(messages))
 		}
@@ -113,10 +121,16 @@ const (
 	maxEventSize = 16<<20 - 8<<10 // of data, headers and topic together
 )
 
+// maxOrderingKey bounds a key, which is part of two indexes.
+const maxOrderingKey = 1000
+
 // encode also checks the size of the event.
 func encode[T any](e *Engine, topic string, data T, options PublishOptions) (publisher.Message, error) {
 	if options.Delay > century {
 		return publisher.Message{}, &ConfigurationError{"Delay", options.Delay, "at most 100 years"}
+	}
+	if key := options.OrderingKey; len(key) > maxOrderingKey || !utf8.ValidString(key) {
+		return publisher.Message{}, &ConfigurationError{"OrderingKey", fmt.Sprintf("%.40s", key), "at most 1000 bytes of UTF-8"}
 	}
 	encoded, format, err := payload.Encode(e.codec, data)
 	if err != nil {
@@ -124,7 +138,7 @@ func encode[T any](e *Engine, topic string, data T, options PublishOptions) (pub
 	}
 	message := publisher.Message{
 		Data: encoded, Format: format, Headers: options.Headers, Key: options.Key, Delay: roundDelay(options.Delay),
-		Size: len(topic) + len(encoded.Value),
+		OrderingKey: options.OrderingKey, Size: len(topic) + len(options.OrderingKey) + len(encoded.Value),
 	}
 	for _, name := range slices.Sorted(maps.Keys(options.Headers)) {
 		message.Size += len(name) + len(options.Headers[name]) + 7 // type, length and two terminators

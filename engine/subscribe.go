@@ -8,10 +8,12 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/engine/internal/executor"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
@@ -41,15 +43,20 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 	s := &Subscription{engine: e, options: options}
 	policy, truncated := options.storedPolicies(asked, e.options.HistoryRetention)
 	timeout := max(0, options.Timeout)
-	firstGetsAll := asked.OffsetReset == "" && options.Replaces == ""
+	defaultStart := asked.OffsetReset == "" && options.Replaces == ""
+	replica := lifecycle.ReplicaOptions{
+		EventRetention: storedDuration(e.options.EventRetention), HistoryRetention: policy.Retention,
+		Timeout: storedDuration(options.Timeout), ExpireUnfinished: e.options.ExpireUnfinished,
+	}
 	e.process.Host.Enter(func() {
+		e.listen()
 		s.topic, err = e.topics.Subscribe(ctx, t.name, subscription.Request{
-			Policy: policy, Truncated: truncated, Replaces: options.Replaces, FirstGetsAll: firstGetsAll,
-			MaxConcurrency: options.MaxConcurrency, Timeout: timeout, Handler: e.withGuardLimits(timeout, untyped(e, handler)),
+			Policy: policy, Truncated: truncated, Replaces: options.Replaces, DefaultStart: defaultStart, Replica: replica,
+			MaxConcurrency: options.MaxConcurrency, Timeout: timeout, DefaultTimeout: options.Timeout == lifecycle.DefaultTimeout,
+			Handler: e.withGuardLimits(timeout, untyped(e, handler)),
 		})
 		if err == nil {
 			s.options.adopt(s.topic.Policy.InForce())
-			e.collector.RunSoon()
 			e.poller.PollNow() // for events, and for what crashes left behind
 		}
 	})
@@ -59,7 +66,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 	if e.observer != nil {
 		e.observer.Subscribed(observe.Subscription{
 			Group: e.options.ConsumerGroup, Topic: t.name, Latest: options.OffsetReset == Latest && options.Replaces == "",
-			FirstGetsAll: firstGetsAll, Concurrency: s.options.MaxConcurrency, MaxRetries: s.options.MaxRetries, RetryDelay: s.options.RetryDelay,
+			FirstGetsAll: defaultStart, Concurrency: s.options.MaxConcurrency, MaxRetries: s.options.MaxRetries, RetryDelay: s.options.RetryDelay,
 		})
 	}
 	return s, nil
@@ -72,12 +79,15 @@ func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
 			Encoding: payload.Encoding(stored.Encoding), Registry: stored.Registry, Uncoded: stored.Uncoded, Codecs: stored.Codecs,
 		})
 		if err != nil {
-			return fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.Topic, stored.ID, data, err)
+			err = &decodeError{fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.Topic, stored.ID, data, err)}
+			// While a rollout may be under way, another replica's type may fit.
+			isOld := lifecycle.After(max(stored.Published(), stored.NotBefore), protocol.DeployWindow) <= bson.NewDateTimeFromTime(e.options.Host.Now())
+			return executor.WithAdvice(err, lifecycle.Advice{Futile: isOld})
 		}
 		event := Event[T]{
 			ID: stored.ID, Topic: stored.Topic, Data: data, Headers: decodeHeaders(stored.Headers), CreatedAt: stored.CreatedAt.Time(),
 			Attempt: int(running.Number), DeliveryID: running.DeliveryID, ConsumerGroup: e.options.ConsumerGroup,
-			Lineage: lineage.Encode(lineage.From(ctx).Groups),
+			OrderingKey: stored.OrderingKey, Lineage: lineage.Encode(lineage.From(ctx).Groups),
 		}
 		allocations := append(e.codec.Allocations(data), reflect.ValueOf(event.Headers))
 		ctx = attempt.With[T](ctx, allocations)
@@ -89,6 +99,11 @@ func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
 		}, func(ctx context.Context) error { return handler(ctx, event) })
 	}
 }
+
+// decodeError gives the failure of an event that cannot be decoded a name of its own.
+type decodeError struct{ error }
+
+func (e *decodeError) Unwrap() error { return e.error }
 
 func decodeHeaders(stored bson.D) map[string]string {
 	if len(stored) == 0 {

@@ -23,8 +23,9 @@ const (
 
 // OffsetReset says where a new subscription begins. It has no effect once the group has one.
 //
-// By default a topic's only group begins with the events that no group has had, so a publisher may
-// start before its consumer. A further group begins at Latest.
+// By default, groups that first subscribe within 15 minutes of each other get the same events,
+// whichever starts first. A topic's first groups begin with the events that no group has had, so a
+// publisher may start before its consumers. Later ones begin at the Latest of the first among them.
 type OffsetReset string
 
 const (
@@ -46,9 +47,8 @@ const NoDelay time.Duration = -1
 const NoTimeout time.Duration = -1
 
 const (
-	// The default retries take about 14 hours, which outlasts an outage of a handler's dependency.
-	defaultRetries  = 25
-	defaultMaxDelay = time.Hour
+	// The default retries take about 13 hours, which outlasts an outage of a handler's dependency.
+	defaultRetries = 25
 	// retriesOfPulse is the default of a replica of Pulse, which may share the group.
 	retriesOfPulse = 3
 )
@@ -61,8 +61,9 @@ type SubscribeOptions struct {
 	// Version numbers the policy. Raise it to change the policy: a higher version atomically
 	// replaces the stored one, and running replicas follow when they next discover events. A
 	// replica with a lower version adopts the stored policy. One with the same version and other
-	// options is refused. Unordered and Delivery cannot change, since attempts may be running under
-	// the old rule: see Replaces. Default 0, at most 1,000,000,000.
+	// options is refused. Unordered, OrderByKey and Delivery cannot change, since attempts may be
+	// running under the old rule: see Replaces.
+	// Default 0, at most 1,000,000,000.
 	Version int
 	// Unordered lets the topic's events run concurrently. By default they run one at a time, in the
 	// order in which the database received them, and an event that waits for its retry blocks the
@@ -70,31 +71,38 @@ type SubscribeOptions struct {
 	//
 	// An event that takes five seconds or more to become visible can be delivered out of order.
 	Unordered bool
+	// OrderByKey orders the events of each PublishOptions.OrderingKey as those of an ordered topic,
+	// across replicas, and lets different keys run concurrently. Events without a key share one.
+	// After a final failure the key waits until an operator retries or dismisses that event. It
+	// excludes Unordered.
+	OrderByKey bool
 	// OffsetReset says where a new group begins. Its type describes the default.
 	OffsetReset OffsetReset
 	// Delivery defaults to AtLeastOnce.
 	Delivery Guarantee
 	// MaxRetries is how many attempts may follow the first. Default 25, which with the other
-	// defaults take about 14 hours. At most 1,000,000; NoRetries for none. Always none with
+	// defaults take about 13 hours. At most 1,000,000; NoRetries for none. Always none with
 	// AtMostOnce.
 	MaxRetries int
 	// RetryDelay is the wait before the second attempt. Default 1 s; NoDelay for none. It is
 	// rounded down to milliseconds. One below 1 ms counts as 1 ms, and the backoff is then capped
 	// at the longest wait that these options ask for.
 	RetryDelay time.Duration
-	// RetryMultiplier multiplies the wait before each further attempt. Default 2. The longest wait
-	// may not exceed 100 years.
+	// RetryMultiplier multiplies the wait before each further attempt. Default 2. Each wait is up to
+	// a quarter longer, or at the cap up to a fifth shorter, so that events which have failed
+	// together are not retried together.
 	RetryMultiplier float64
 	// MaxConcurrency is how many handlers of this topic run at once in this process. Default
 	// Options.Workers; always 1 for an ordered topic.
 	MaxConcurrency int
-	// MaxRetryDelay caps the backoff. It must be at least RetryDelay and 1 ms. Default: no cap if
-	// MaxRetries is set, and otherwise an hour, or RetryDelay if that is longer.
+	// MaxRetryDelay caps the backoff. It must be at least RetryDelay and 1 ms. Default: an hour, or
+	// RetryDelay if that is longer. At most 100 years.
 	MaxRetryDelay time.Duration
 	// Timeout cancels a handler's context, with the cause ErrHandlerTimeout. If the handler then
 	// fails, its attempt has CodeHandlerTimeout and is retried as usual; it may snooze instead. The
 	// context has no deadline, so its Err is context.Canceled: test context.Cause. Default
-	// 30 minutes; NoTimeout for none.
+	// 30 minutes; NoTimeout for none. The third timeout of 30 minutes in a row fails the delivery,
+	// since a handler that needs longer would only repeat its work.
 	//
 	// The time in which a guard of engine/idempotency waits does not count, and each rerun after a
 	// write conflict starts anew.
@@ -143,7 +151,10 @@ func (o SubscribeOptions) withDefaults(workers int) (SubscribeOptions, error) {
 	if o.MaxConcurrency < 1 || o.MaxConcurrency > 10_000 {
 		return o, &ConfigurationError{"SubscribeOptions.MaxConcurrency", o.MaxConcurrency, "1 to 10000"}
 	}
-	if !o.Unordered {
+	if o.Unordered && o.OrderByKey {
+		return o, &ConfigurationError{"SubscribeOptions.OrderByKey", true, "false with Unordered"}
+	}
+	if !o.Unordered && !o.OrderByKey {
 		o.MaxConcurrency = 1
 	}
 	return o, nil
@@ -159,7 +170,7 @@ func (o *SubscribeOptions) retryDefaults() error {
 	switch {
 	case o.MaxRetries == 0:
 		o.MaxRetries = defaultRetries
-		o.MaxRetryDelay = cmp.Or(o.MaxRetryDelay, max(defaultMaxDelay, o.RetryDelay))
+		o.MaxRetryDelay = cmp.Or(o.MaxRetryDelay, max(lifecycle.DefaultMaxDelay, o.RetryDelay))
 	case o.MaxRetries == NoRetries:
 		o.MaxRetries = 0
 	case o.MaxRetries < 0 || o.MaxRetries > 1_000_000:
@@ -170,8 +181,8 @@ func (o *SubscribeOptions) retryDefaults() error {
 		o.RetryDelay = time.Second
 	case o.RetryDelay == NoDelay:
 		o.RetryDelay = 0
-	case o.RetryDelay < 0:
-		return &ConfigurationError{"SubscribeOptions.RetryDelay", o.RetryDelay, "positive, or NoDelay"}
+	case o.RetryDelay < 0 || o.RetryDelay > century:
+		return &ConfigurationError{"SubscribeOptions.RetryDelay", o.RetryDelay, "positive and at most 100 years, or NoDelay"}
 	}
 	o.RetryMultiplier = cmp.Or(o.RetryMultiplier, 2)
 	if !(o.RetryMultiplier > 0) || math.IsInf(o.RetryMultiplier, 0) {
@@ -181,17 +192,9 @@ func (o *SubscribeOptions) retryDefaults() error {
 }
 
 func (o *SubscribeOptions) validateLongestDelay() error {
-	if o.MaxRetryDelay != 0 {
-		if minimum := max(o.RetryDelay, time.Millisecond); o.MaxRetryDelay < minimum || o.MaxRetryDelay > century {
-			return &ConfigurationError{"SubscribeOptions.MaxRetryDelay", o.MaxRetryDelay,
-				fmt.Sprintf("%v to 100 years, or 0 for no cap", minimum)}
-		}
-		return nil
-	}
-	exponent := o.MaxRetries - 1
-	if o.MaxRetries > 0 && o.RetryDelay > 0 && !(o.longestBackoff() <= float64(century)) {
-		return &ConfigurationError{"SubscribeOptions.RetryDelay and RetryMultiplier",
-			fmt.Sprintf("%v × %v^%d", o.RetryDelay, o.RetryMultiplier, exponent), "at most 100 years, unless MaxRetryDelay caps it"}
+	minimum := max(o.RetryDelay, time.Millisecond)
+	if o.MaxRetryDelay != 0 && (o.MaxRetryDelay < minimum || o.MaxRetryDelay > century) {
+		return &ConfigurationError{"SubscribeOptions.MaxRetryDelay", o.MaxRetryDelay, fmt.Sprintf("%v to 100 years, or 0 for the default", minimum)}
 	}
 	return nil
 }
@@ -232,21 +235,27 @@ func (o SubscribeOptions) longestBackoff() float64 {
 
 // truncatedPolicy rounds each duration down to milliseconds.
 func (o SubscribeOptions) truncatedPolicy(retention time.Duration) lifecycle.Policy {
-	p := lifecycle.Policy{
+	return lifecycle.Policy{
 		Version:     int64(o.Version),
-		Ordered:     !o.Unordered,
+		Ordered:     !o.Unordered && !o.OrderByKey,
+		ByKey:       o.OrderByKey,
 		OffsetReset: string(o.OffsetReset),
 		Delivery:    string(o.Delivery),
 		MaxRetries:  int64(o.MaxRetries),
 		RetryDelay:  o.RetryDelay.Milliseconds(),
 		Multiplier:  o.RetryMultiplier,
 		MaxDelay:    o.MaxRetryDelay.Milliseconds(),
-		Retention:   max(1, retention.Milliseconds()), // zero marks a legacy Pulse policy
+		Retention:   storedDuration(retention),
 	}
-	if retention == KeepForever {
-		p.Retention = lifecycle.KeepForever
+}
+
+// storedDuration returns milliseconds, or -1 for KeepForever and NoTimeout. It is never zero, which
+// stands for a value that no replica has stored.
+func storedDuration(d time.Duration) int64 {
+	if d < 0 {
+		return lifecycle.KeepForever
 	}
-	return p
+	return max(1, d.Milliseconds())
 }
 
 // adopt copies the stored policy into the options.

@@ -40,6 +40,8 @@ type Event[T any] struct {
 	Data      T
 	Headers   map[string]string
 	CreatedAt time.Time // by the publisher's clock
+	// OrderingKey is PublishOptions.OrderingKey.
+	OrderingKey string `json:",omitempty" bson:",omitempty"`
 	// Attempt counts from 1. It stays the same after a snooze, or a cancellation by Close.
 	Attempt       int
 	DeliveryID    string

@@ -23,7 +23,7 @@ const (
 	Skipped   State = "skipped"   // ended by an operator
 	Succeeded State = "succeeded"
 	// Pending selects every delivery that has not ended. As a delivery's own state, it means that
-	// the engine is between two writes, or has yet to repair a crash between them.
+	// it waits behind the head of its ordering key, or that the engine is between two writes.
 	Pending State = "pending"
 )
 
@@ -53,6 +53,7 @@ type Failure struct {
 type Delivery struct {
 	Scope
 	EventID     string    `json:"eventId"`
+	OrderingKey string    `json:"orderingKey,omitempty"` // if the group orders by key
 	State       State     `json:"state"`
 	Attempt     int       `json:"attempt"` // the number of its latest attempt
 	PublishedAt time.Time `json:"publishedAt"`
@@ -151,6 +152,7 @@ type storedDelivery struct {
 	Scope        `bson:",inline"`
 	ID           string          `bson:"_id"`
 	EventID      string          `bson:"eventId"`
+	OrderingKey  *string         `bson:"orderingKey"`
 	Status       string          `bson:"status"`
 	FinalAttempt int             `bson:"finalAttempt"`
 	RetriedAfter int             `bson:"retriedAfter"`
@@ -166,6 +168,13 @@ type storedDelivery struct {
 	Inherited struct{ Error *Failure } `bson:"inherited"`
 }
 
+func (d storedDelivery) key() lifecycle.Key {
+	if d.OrderingKey == nil {
+		return lifecycle.Key{}
+	}
+	return lifecycle.Key{Name: *d.OrderingKey, Ordered: true}
+}
+
 func (d storedDelivery) last() storedAttempt {
 	if len(d.Attempts) == 0 {
 		return storedAttempt{}
@@ -176,7 +185,7 @@ func (d storedDelivery) last() storedAttempt {
 func (d storedDelivery) summary() Delivery {
 	last := d.last()
 	s := Delivery{
-		Scope: d.Scope, EventID: d.EventID, State: outcome(d.Status, d.Error), Error: d.Error,
+		Scope: d.Scope, EventID: d.EventID, OrderingKey: d.key().Name, State: outcome(d.Status, d.Error), Error: d.Error,
 		Attempt: max(last.Number, d.FinalAttempt), PublishedAt: d.PublishedAt, EndedAt: d.EndedAt,
 	}
 	if s.State == Dismissed {

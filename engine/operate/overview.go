@@ -3,11 +3,13 @@ package operate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/inspect"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
@@ -19,17 +21,23 @@ const MaxCount = 100_000
 type TopicStatus struct {
 	Scope
 	Ordered    bool `json:"ordered"`
+	ByKey      bool `json:"byKey,omitempty"`
 	AtMostOnce bool `json:"atMostOnce"`
 	Paused     bool `json:"paused"`
 	// Removing is set if a removal was interrupted. Such a topic cannot be resumed.
 	Removing bool `json:"removing,omitempty"`
-	// Stuck says why the topic makes no progress, or is empty. It continues the topic's name. A
-	// pause is no reason.
+	// Stuck explains why the topic has made no progress for a minute, in words that can follow its
+	// name. It is empty if the topic makes progress, or if an operator has paused it. Engine.Health
+	// has the same rule.
 	Stuck string `json:"stuck,omitempty"`
+	// HeldKeys are up to ten ordering keys that wait until a failed delivery is retried or
+	// dismissed. Events without a key share the empty one.
+	HeldKeys []string `json:"heldKeys,omitempty"`
 	// Undiscovered events have no delivery yet. They pile up while no replica runs.
 	// Events without a sequence, from Pulse before 4.4, do not count.
 	Undiscovered int `json:"undiscovered"`
-	// Queued includes the deliveries that have yet to get their next attempt, as after a takeover.
+	// Queued includes the deliveries that have yet to get their next attempt, as after a takeover
+	// or behind the head of their ordering key.
 	Queued    int `json:"queued"`
 	Running   int `json:"running"`
 	Abandoned int `json:"abandoned"`
@@ -61,15 +69,24 @@ func (t TopicStatus) Blocked() bool {
 
 // Overview returns the subscriptions in the scope, sorted by group and topic. Its cost grows with
 // the pending and failed deliveries, and not with those that have succeeded.
+//
+// Unless the scope names a group, it ends with the topics that have events and no group. Their
+// Group is empty, and they have only a warning and the count of Undiscovered events.
 func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, error) {
+	withoutGroup, err := c.topicsWithoutGroup(ctx, scope)
+	if err != nil {
+		return nil, err
+	}
 	all, err := c.subscriptionsIn(ctx, scope)
+	if errors.Is(err, ErrNotFound) && len(withoutGroup) > 0 {
+		return withoutGroup, nil
+	}
 	if err != nil {
 		return nil, err
 	}
 	overview := make([]TopicStatus, len(all))
 	for i, s := range all {
-		var p progress
-		overview[i], err = c.status(ctx, s, &p)
+		overview[i], err = c.status(ctx, s)
 		if err != nil {
 			return nil, err
 		}
@@ -77,15 +94,58 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 		if err != nil {
 			return nil, err
 		}
-		p.claims = claims
-		overview[i].Stuck = whyStuck(s, overview[i], p)
+		standstill, err := inspect.CheckTopic(c.reader(ctx), c.commandsOf(s.Group), s.Topic, s.byKey())
+		if err != nil {
+			return nil, err
+		}
+		overview[i].Stuck, overview[i].HeldKeys = standstill.Reason, standstill.HeldKeys
 		copies, err := c.warnOfCopies(ctx, s)
 		if err != nil {
 			return nil, err
 		}
 		overview[i].Warnings = slices.Concat(lifecycle.PulseWarnings(claims), copies, warnOfHeldEvents(s, overview[i]))
 	}
-	return overview, nil
+	return append(overview, withoutGroup...), nil
+}
+
+// reader runs the queries of package inspect.
+func (c *Client) reader(ctx context.Context) inspect.Read {
+	return func(query store.Command) (store.Reply, error) {
+		found, err := c.query(ctx, query)
+		return store.Reply{Documents: found}, err
+	}
+}
+
+// topicsWithoutGroup returns the topics in the scope whose events no group has had.
+func (c *Client) topicsWithoutGroup(ctx context.Context, scope Scope) (topics []TopicStatus, err error) {
+	if scope.Group != "" {
+		return nil, nil
+	}
+	commands := c.commandsOf("")
+	subscriptions, err := c.query(ctx, commands.AllGroups())
+	if err != nil {
+		return nil, err
+	}
+	oldest, err := inspect.EventsWithoutGroup(c.reader(ctx), commands, subscriptions)
+	for _, event := range oldest {
+		if scope.Topic != "" && scope.Topic != event.Topic {
+			continue
+		}
+		counts, err := read[statusRow](ctx, c, store.Command{Collection: c.events, Pipeline: []bson.D{
+			doc("$match", bson.D{is("topic", event.Topic), is("sequence", doc("$gte", event.Sequence))}),
+			doc("$limit", int32(MaxCount)), doc("$count", "count"),
+		}})
+		if err != nil {
+			return nil, err
+		}
+		for _, row := range counts {
+			topics = append(topics, TopicStatus{
+				Scope: Scope{Topic: event.Topic}, Undiscovered: row.Count,
+				Warnings: []string{"has events and no group: subscribe to it, or check its name"},
+			})
+		}
+	}
+	return topics, err
 }
 
 // warnOfHeldEvents says what an operator can do about a group that keeps events beyond their
@@ -94,7 +154,7 @@ func warnOfHeldEvents(s subscription, t TopicStatus) []string {
 	retention := cmp.Or(time.Duration(s.RetentionMs)*time.Millisecond, lifecycle.DefaultRetention)
 	var remedy string
 	switch {
-	case time.Duration(t.HeldAge)*time.Second <= retention:
+	case retention < 0 || s.ExpireUnfinished || time.Duration(t.HeldAge)*time.Second <= retention:
 		return nil
 	case s.Successor.Group != "":
 		remedy = "remove the group, which " + s.Successor.Group + " has replaced"
@@ -126,9 +186,9 @@ func (c *Client) countersOf(s subscription, f Filter, into *int) (counters []cou
 	return counters
 }
 
-func (c *Client) status(ctx context.Context, s subscription, p *progress) (TopicStatus, error) {
+func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error) {
 	t := TopicStatus{
-		Scope: s.Scope, Ordered: s.Ordered, AtMostOnce: s.atMostOnce(), Paused: s.Paused,
+		Scope: s.Scope, Ordered: s.Ordered, ByKey: s.byKey(), AtMostOnce: s.atMostOnce(), Paused: s.Paused,
 		Removing: s.Removing, Actions: s.Actions,
 	}
 	counters, err := c.undiscovered(ctx, s, &t.Undiscovered)
@@ -154,14 +214,6 @@ func (c *Client) status(ctx context.Context, s subscription, p *progress) (Topic
 		if row.Count > 0 {
 			into := counters[row.Counter].into
 			*into = min(*into+row.Count, MaxCount)
-			switch into {
-			case &t.Running:
-				p.running = s.Now.Sub(cmp.Or(row.FirstStarted, s.Now))
-			case &t.Queued, &t.Retrying:
-				p.waitsSince(s, row.FirstDue)
-			case &t.Undiscovered:
-				p.waitsSince(s, time.Unix(int64(row.Sequence.T), 0))
-			}
 			if into == &t.Failed && !row.FirstCreated.IsZero() {
 				t.HeldAge = int64(s.Now.Sub(row.FirstCreated).Seconds())
 			}
@@ -211,9 +263,6 @@ type statusRow struct {
 	NotBefore time.Time      `bson:"notBefore"`
 	// FirstCreated is the earliest publication among the deliveries of a count.
 	FirstCreated time.Time `bson:"firstCreated"`
-	// FirstDue and FirstStarted are the earliest among the attempts of a count.
-	FirstDue     time.Time `bson:"firstDue"`
-	FirstStarted time.Time `bson:"firstStarted"`
 }
 
 func (c *Client) statusQuery(s subscription, counters []counter) store.Command {
@@ -230,7 +279,6 @@ func (c *Client) statusQuery(s subscription, counters []counter) store.Command {
 				doc("$group", bson.D{
 					is("_id", nil), is("counter", doc("$first", int32(i))),
 					is("count", doc("$sum", int32(1))), is("firstCreated", doc("$min", "$eventCreatedAt")),
-					is("firstDue", doc("$min", "$nextAttemptAt")), is("firstStarted", doc("$min", "$startedAt")),
 					is("eventSequence", doc("$min", doc("$ifNull", bson.A{"$firstSequence", "$sequence"}))),
 				}),
 			)),

@@ -61,7 +61,7 @@ func (c *Client) checkRemove(ctx context.Context, s subscription, r *Result) err
 	if !s.Paused {
 		return refused("%s is not paused; pause it, and stop its replicas", s.describe())
 	}
-	t, err := c.status(ctx, s, &progress{})
+	t, err := c.status(ctx, s)
 	if err != nil {
 		return err
 	}

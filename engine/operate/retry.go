@@ -135,7 +135,18 @@ func (c *Client) retry(
 		r.Changed += len(chosen)
 		return nil
 	}
+	ids := lifecycle.Map(chosen, func(d storedDelivery) string { return d.EventID })
+	kept, err := c.write(ctx, c.commandsOf(s.Group).KeepEvents(protocol.RetryEvents, ids, lifecycle.KeptFor(chosen[0].retryDeadline())))
+	if err != nil {
+		return err
+	}
+	if int(kept.Matched) < len(chosen) { // the collector was faster
+		return c.retry(ctx, s, chosen, request, r)
+	}
 	reply, err := c.write(ctx, reopen)
+	if lifecycle.MissedDeadline(err) {
+		return fmt.Errorf("the retry took over %v, so its event may be gone; try again: %w", protocol.RetryDeadline, store.ErrUnknownOutcome)
+	}
 	if err != nil {
 		return err
 	}
@@ -179,6 +190,12 @@ func (d storedDelivery) retryObstacle(s subscription, events []storedEvent) stri
 	return ""
 }
 
+// retryDeadline is until when the delivery may be reopened. The collector may be about to delete the
+// event of a dismissed or skipped one, so the retry first has it kept for that long.
+func (d storedDelivery) retryDeadline() bson.DateTime {
+	return bson.NewDateTimeFromTime(d.Now.Add(protocol.RetryDeadline))
+}
+
 // reopen commits a retry. It matches only the failure that was read.
 func (d storedDelivery) reopen(request Request) store.Statement {
 	return store.Statement{
@@ -187,7 +204,8 @@ func (d storedDelivery) reopen(request Request) store.Statement {
 		},
 		Pipeline: []bson.D{
 			doc("$set", bson.D{
-				is("status", statusPending), is(lifecycle.RetriedAfter, int64(d.summary().Attempt)),
+				is("status", lifecycle.ValueBefore(statusPending, d.retryDeadline())),
+				is(lifecycle.RetriedAfter, int64(d.summary().Attempt)), is(lifecycle.QueuedKey, "$"+lifecycle.OrderingKey),
 				is("updatedAt", "$$NOW"), request.record("retry"),
 			}),
 			doc("$unset", bson.A{"expiresAt", "endedAt", "finalAttempt", "error"}),
@@ -208,7 +226,7 @@ func (c *Client) createAttempts(ctx context.Context, deliveries []storedDelivery
 		}
 		retry := lifecycle.Retry{
 			Delivery: d.ID, Event: d.EventID, Group: d.Group, Topic: d.Topic,
-			After: int64(d.RetriedAfter), At: d.UpdatedAt,
+			After: int64(d.RetriedAfter), At: d.UpdatedAt, Key: d.key(),
 		}
 		one := retry.KeepAttempts(c.history)
 		keep.Statements = append(keep.Statements,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -52,14 +53,15 @@ type subscription struct {
 	Paused    bool   `bson:"paused"`
 	Revision  int64  `bson:"pauseRevision"`
 	PollMs    int64  `bson:"pollIntervalMs"`
-	// RetentionMs is the EventRetention of its replicas, or zero if none has recorded one.
-	RetentionMs int64          `bson:"eventRetentionMs"`
-	Removing    bool           `bson:"removing"`
-	Successor   Scope          `bson:"successor"` // without a topic
-	UpdatedAt   time.Time      `bson:"updatedAt"`
-	Actions     []Action       `bson:"actions"`
-	Cursor      bson.Timestamp `bson:"cursorSequence"`
-	Now         time.Time      `bson:"now"`
+	// RetentionMs is the EventRetention of its replicas: negative for ever, zero if unknown.
+	RetentionMs      int64          `bson:"eventRetentionMs"`
+	ExpireUnfinished bool           `bson:"expireUnfinished"`
+	Removing         bool           `bson:"removing"`
+	Successor        Scope          `bson:"successor"` // without a topic
+	UpdatedAt        time.Time      `bson:"updatedAt"`
+	Actions          []Action       `bson:"actions"`
+	Cursor           bson.Timestamp `bson:"cursorSequence"`
+	Now              time.Time      `bson:"now"`
 	// Excluded events predate a group that subscribed at Latest, or its predecessor has finished
 	// them.
 	Excluded []struct {
@@ -67,7 +69,9 @@ type subscription struct {
 	} `bson:"skipped"`
 }
 
-func (s subscription) atMostOnce() bool { return s.Guarantee == "at-most-once" }
+func (s subscription) atMostOnce() bool { return strings.HasPrefix(s.Guarantee, lifecycle.AtMostOnce) }
+
+func (s subscription) byKey() bool { return strings.HasSuffix(s.Guarantee, lifecycle.ByKeySuffix) }
 
 // subscriptionsIn returns at least one, sorted by group and topic. None is an error, because a
 // misspelt name or database must not look like a healthy queue.

@@ -9,6 +9,7 @@ import (
 // The steps of an operator's actions. A run without an operator reaches none of them.
 const (
 	OperatorRead  store.Point = "operator.read"
+	RetryEvents   store.Point = "operator.retry.events"
 	RetryReopen   store.Point = "operator.retry.reopen"
 	RetryKeep     store.Point = "operator.retry.keep"
 	RetryAttempt  store.Point = "operator.retry.attempt"
@@ -27,11 +28,12 @@ const (
 // it does not shift the occurrences of OperatorRead that kept plans name.
 const OperatorReread store.Point = "operator.reread"
 
-// OperatorSteps lists the steps of operator actions. An action's first write commits it, and any
+// OperatorSteps lists the steps of operator actions. One write commits an action, and any
 // replica can do the rest. A removed group has no replicas, so the operator repeats that action.
 func OperatorSteps() []Step {
 	return []Step{
 		{Point: OperatorRead},
+		{RetryEvents, true, "events that are kept a little longer"},
 		{RetryReopen, true, "a pending delivery whose attempts can expire; reconciliation keeps them"},
 		{RetryKeep, true, "a pending delivery without its next attempt; reconciliation creates it"},
 		{RetryAttempt, true, "nothing"},

@@ -27,8 +27,13 @@ const (
 	EventSettle   store.Point = "event.settle"
 	EventDoubt    store.Point = "event.doubt"
 
-	// The collector deletes the events that are past their retention and that every group has
-	// finished.
+	// The collector deletes what is finished and past its retention, under a lease.
+	CollectLease      store.Point = "collect.lease"
+	CollectRenew      store.Point = "collect.renew"
+	CollectRelease    store.Point = "collect.release"
+	CollectExpiring   store.Point = "collect.expiring"
+	CollectTopics     store.Point = "collect.topics"
+	CollectGap        store.Point = "collect.gap"
 	CollectScan       store.Point = "collect.scan"
 	CollectDeliveries store.Point = "collect.deliveries"
 	EventKeep         store.Point = "event.keep"
@@ -37,6 +42,7 @@ const (
 	SubscriptionFind    store.Point = "subscription.find"
 	SubscriptionGroups  store.Point = "subscription.groups"
 	SubscriptionLatest  store.Point = "subscription.latest"
+	SubscriptionStart   store.Point = "subscription.start"
 	SubscriptionCreate  store.Point = "subscription.create"
 	SubscriptionReplace store.Point = "subscription.replace"
 
@@ -57,6 +63,7 @@ const (
 	CursorAdvance    store.Point = "cursor.advance"
 	CursorSettle     store.Point = "cursor.settle"
 	DiscoveryMark    store.Point = "discovery.mark"
+	DiscoveryKeep    store.Point = "discovery.keep"
 
 	DeliveryCreate store.Point = "delivery.create"
 	AttemptCreate  store.Point = "attempt.create"
@@ -66,6 +73,13 @@ const (
 	EventRead      store.Point = "event.read"
 	AttemptRelease store.Point = "attempt.release"
 	AttemptSnooze  store.Point = "attempt.snooze"
+	AttemptRedate  store.Point = "attempt.redate"
+
+	// In a group that orders by key, only the head of each key has an attempt.
+	KeyScan    store.Point = "key.scan"
+	KeyHeads   store.Point = "key.heads"
+	KeyDequeue store.Point = "key.dequeue"
+	KeyYield   store.Point = "key.yield"
 
 	OrderPeek    store.Point = "order.peek"
 	OrderLease   store.Point = "order.lease"
@@ -85,17 +99,17 @@ const (
 	DeliveryFail    store.Point = "delivery.fail"
 	AttemptRetry    store.Point = "attempt.retry"
 
-	RetentionReview   store.Point = "retention.review"
+	RetentionScan     store.Point = "retention.scan"
 	RetentionEvents   store.Point = "retention.events"
 	RetentionAttempts store.Point = "retention.attempts"
 	RetentionDelivery store.Point = "retention.delivery"
 
+	ReapScan     store.Point = "reap.scan"
 	Reap         store.Point = "attempt.reap"
 	ReapDelivery store.Point = "reap.delivery"
 
 	ReconcileScan     store.Point = "reconcile.scan"
 	ReconcileDue      store.Point = "reconcile.due"
-	ReconcileUndated  store.Point = "reconcile.undated"
 	ReconcileAttempts store.Point = "reconcile.attempts"
 
 	LeftoverScan       store.Point = "leftover.scan"
@@ -135,6 +149,12 @@ var steps = []Step{
 	{EventRestamp, true, "an event that is found by its new stamp"},
 	{EventSettle, true, "an event that keeps its stamp; discovery finds it"},
 	{EventDoubt, true, "a marked event; discovery finds it"},
+	{CollectLease, true, "the collector's lease; it expires"},
+	{CollectRenew, true, "the collector's renewed lease; it expires"},
+	{CollectRelease, true, "nothing"},
+	{Point: CollectExpiring},
+	{Point: CollectTopics},
+	{CollectGap, true, "a note of missed events; a replica of their group reports it"},
 	{Point: CollectScan},
 	{Point: CollectDeliveries},
 	{EventKeep, true, "nothing"},
@@ -143,6 +163,7 @@ var steps = []Step{
 	{Point: SubscriptionFind},
 	{Point: SubscriptionGroups},
 	{Point: SubscriptionLatest},
+	{SubscriptionStart, true, "a start without a group; the next Subscribe takes it"},
 	{SubscriptionCreate, true, "a subscription without a consumer; the next Subscribe adopts it"},
 	{SubscriptionReplace, true, "a newer policy without a consumer of its own; the others follow it"},
 	{SubscriptionRetire, true, "a paused group without a successor; the next Subscribe goes on"},
@@ -161,6 +182,7 @@ var steps = []Step{
 	{CursorAdvance, true, "nothing"},
 	{CursorSettle, true, "nothing"},
 	{DiscoveryMark, true, "nothing"},
+	{DiscoveryKeep, true, "events that are kept a little longer"},
 
 	{DeliveryCreate, true, "a delivery without attempt 1; reconciliation or rediscovery creates it"},
 	{AttemptCreate, true, "materialized events behind an old cursor; rediscovery finds them and goes on"},
@@ -170,6 +192,12 @@ var steps = []Step{
 	{Point: EventRead},
 	{AttemptRelease, true, "nothing"},
 	{AttemptSnooze, true, "an attempt that is due later; a poll finds it"},
+	{AttemptRedate, true, "attempts that are due; a poll finds them"},
+
+	{Point: KeyScan},
+	{Point: KeyHeads},
+	{KeyDequeue, true, "a key whose head has no attempt; reconciliation creates it"},
+	{KeyYield, true, "an attempt that is due later; a poll finds it"},
 
 	{Point: OrderPeek},
 	{OrderLease, true, "an ordering lease; the topic waits until it expires"},
@@ -189,22 +217,22 @@ var steps = []Step{
 	{DeliveryFail, true, "nothing"},
 	{AttemptRetry, true, "nothing"},
 
-	{RetentionReview, true, "old history; the next review deletes it"},
+	{Point: RetentionScan},
 	{Point: RetentionEvents},
-	{RetentionAttempts, true, "a finished delivery without its attempts; retention deletes it"},
+	{RetentionAttempts, true, "a finished delivery without its attempts; the collector deletes it"},
 	{RetentionDelivery, true, "nothing"},
 
+	{Point: ReapScan},
 	{Reap, true, "a lost attempt under a pending delivery; reconciliation creates the next one or ends the delivery"},
 	{Point: ReapDelivery},
 
 	{Point: ReconcileScan},
 	{Point: ReconcileDue},
-	{Point: ReconcileUndated},
 	{Point: ReconcileAttempts},
 
 	{Point: LeftoverScan},
 	{Point: LeftoverDeliveries},
-	{LeftoverEnd, true, "an ended left-over attempt without a retention date"},
+	{LeftoverEnd, true, "nothing"},
 
 	{Point: StreamOpen},
 
@@ -254,6 +282,9 @@ const DelayHeader = "workload-delay"
 
 // KeyHeader is the header in which a workload repeats the key of a publication.
 const KeyHeader = "workload-key"
+
+// OrderingKeyHeader is the header in which a workload repeats the ordering key of a publication.
+const OrderingKeyHeader = "workload-ordering-key"
 
 // Panicked marks the error with which the engine reports its own panic.
 const Panicked = "panic in the engine"

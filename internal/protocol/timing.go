@@ -32,16 +32,19 @@ const (
 	CandidateLifetime = time.Second
 	// CloseGrace is how long Close waits for the handlers that it has cancelled.
 	CloseGrace = time.Second
-	// CollectInterval is the longest time between two passes of a process's collector of events.
+	// CollectInterval is the longest time between two passes of the collector.
 	CollectInterval = 5 * time.Minute
-	// ReviewsPerRetention is how often within its retention an event that a group holds is
-	// reviewed.
-	ReviewsPerRetention = 8
-	// HistoryReview is how often some collector deletes the old history of each subscription.
-	HistoryReview = time.Hour
-	// SettledAfter is the age from which a collector may move any group's cursor past an event that
-	// is deleted.
-	SettledAfter = 24 * time.Hour
+	// PassesPerRetention is how often within a short retention an engine asks for such a pass.
+	PassesPerRetention = 8
+	// MaxReviewWait bounds the time after which the collector reviews a held event again. That time
+	// is half of the event's age.
+	MaxReviewWait = 30 * 24 * time.Hour
+	// RetryDeadline is how long an operator's retry may take to reopen a delivery. Its event is
+	// kept for that long.
+	RetryDeadline = 5 * time.Minute
+	// DeployWindow is how long a deploy may take: new groups that start within it get the same
+	// events, and an event that cannot be decoded is retried for that long.
+	DeployWindow = 15 * time.Minute
 	// SweepLeases is the number of lock timeouts between scans for rare work, such as legacy
 	// events.
 	SweepLeases = 4

@@ -34,22 +34,25 @@ func (p Position) Passed(event Position) bool { return p.Compare(event) >= 0 }
 
 // Event is a document of the events collection.
 type Event struct {
-	ID        string
-	Topic     string
-	Data      any
-	Encoding  string   // of Data
-	Registry  *bool    // whether its publisher had one; nil if it does not say
-	Uncoded   []string // see payload.Format
-	Codecs    []string // likewise
-	Headers   bson.D
-	Whole     bool // Data and Headers were read
-	CreatedAt bson.DateTime
-	Sequence  bson.Timestamp // its stamp when it was read
-	First     bson.Timestamp // its original stamp, if it was restamped before the read
-	Restamped bson.Timestamp // its new stamp, if this process restamped it after the read
-	Marked    bool
-	NotBefore bson.DateTime // when a delayed event is due, or zero
-	Inherited bson.D        // not stored: what its delivery gets from a replaced group in which it failed
+	ID          string
+	Topic       string
+	Data        any
+	Encoding    string   // of Data
+	Registry    *bool    // whether its publisher had one; nil if it does not say
+	Uncoded     []string // see payload.Format
+	Codecs      []string // likewise
+	Headers     bson.D
+	Whole       bool // Data and Headers were read
+	CreatedAt   bson.DateTime
+	Sequence    bson.Timestamp // its stamp when it was read
+	First       bson.Timestamp // its original stamp, if it was restamped before the read
+	Restamped   bson.Timestamp // its new stamp, if this process restamped it after the read
+	Marked      bool
+	NotBefore   bson.DateTime // when a delayed event is due, or zero
+	KeptUntil   bson.DateTime // from when it can be deleted, or zero for never
+	MayExpire   bool          // its publisher lets it go even if the topic has no group
+	OrderingKey string
+	Inherited   bson.D // not stored: what its delivery gets from a replaced group in which it failed
 
 	moved bool // found by its order key; a later scan will reach its position
 }
@@ -74,6 +77,16 @@ func (e Event) OrderKey() bson.Timestamp {
 	at := min(max(e.CreatedAt, 0), math.MaxUint32*1000+999)
 	return bson.Timestamp{T: uint32(at / 1000), I: uint32(at%1000) + 1}
 }
+
+// Published is when the event was stored: to the second by its first stamp, or else by its
+// publisher's clock.
+func (e Event) Published() bson.DateTime { return bson.DateTime(e.OrderKey().T) * 1000 }
+
+// PublishedBy reports whether the event was stored by a cluster time.
+func (e Event) PublishedBy(at bson.Timestamp) bool { return !e.OrderKey().After(at) }
+
+// MayGoBy reports whether retention can delete the event by that time.
+func (e Event) MayGoBy(at bson.DateTime) bool { return e.KeptUntil != 0 && e.KeptUntil < at }
 
 // NewStamp is the current stamp, or zero if that is the order key.
 func (e Event) NewStamp() bson.Timestamp {

@@ -2,11 +2,13 @@ package executor
 
 import (
 	"context"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lease"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -43,7 +45,7 @@ func (x *execution) held() lifecycle.Held {
 
 // claim sends the claim of a single attempt. It returns x if that may run, and otherwise nil.
 func (x *execution) claim(command store.Command) (*execution, error) {
-	reply, err := x.Run(x.Context, command)
+	reply, err := x.Run(x.Context, x.beforeDeadline(command, x.deadline))
 	if lifecycle.MissedDeadline(err) || store.IsDuplicateKey(err) { // reconciliation creates the attempt
 		x.hints.Wake(x.topic)
 		return nil, nil
@@ -59,7 +61,8 @@ func (x *execution) claim(command store.Command) (*execution, error) {
 	}
 	x.hints.CountClaim()
 	if x.event == nil { // unless it was prefetched, or is on the fast path
-		found, err := x.Run(x.Context, x.Commands.ReadClaimed([]lifecycle.Attempt{x.attempt}, "", reply.Time))
+		query := x.Commands.ReadClaimed([]lifecycle.Attempt{x.attempt}, "", reply.Time)
+		found, err := x.Run(x.Context, x.beforeDeadline(query, x.deadline))
 		if err != nil {
 			x.release() // a failing database is not the handler's failure
 			return nil, err
@@ -71,6 +74,7 @@ func (x *execution) claim(command store.Command) (*execution, error) {
 
 func (x *execution) attach(found lifecycle.Joined) {
 	x.delivery, x.event = found.Deliveries[x.attempt.DeliveryID], found.Events[x.attempt.EventID]
+	x.hasRival = x.attempt.HasRival(x.token, found.Attempts)
 }
 
 // admit is the last check of every claim: this process must still want the attempt, and its
@@ -83,6 +87,8 @@ func (x *execution) admit() (*execution, error) {
 		return nil, nil
 	case x.delivery.Status != lifecycle.Pending: // or gone
 		return nil, x.endLeftover()
+	case x.hasRival:
+		return nil, x.leases.ReleaseOrRetry(x.Context, x.topic, x.giveWay)
 	case x.attempt.Suspect && x.hasSuspect: // two claims have raced
 		x.release()
 		x.hints.Wake(x.topic) // for its other attempts
@@ -102,6 +108,16 @@ func (x *execution) release() { x.Report(x.leases.ReleaseOrRetry(x.Context, x.to
 
 func (x *execution) sendRelease(ctx context.Context) (held bool, err error) {
 	reply, err := x.Run(ctx, x.Commands.Release(x.topic.Name, x.held()))
+	return reply.Matched > 0, err
+}
+
+// giveWay releases an attempt while another of its ordering key is leased. The wait is random,
+// since both may give way.
+func (x *execution) giveWay(ctx context.Context) (held bool, err error) {
+	delay := max(process.MinPause, x.PollInterval/1024*time.Duration(lifecycle.Hash(x.token+x.attempt.ID)%1024))
+	reply, err := x.Run(ctx, x.Commands.GiveWay(x.held(), delay))
+	x.pollerHints.RetryDueIn(delay, x.topic)
+	x.hints.Wake(x.topic) // for its other keys
 	return reply.Matched > 0, err
 }
 

@@ -3,11 +3,13 @@ package executor
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lease"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 // record makes the write that the outcome calls for.
@@ -34,6 +36,9 @@ func (x *execution) record(o outcome) error {
 
 // fail records the failure, then creates the retry or ends the delivery.
 func (x *execution) fail(why lifecycle.Failure) error {
+	if why.Advice.Futile || (why.Code == lifecycle.CodeHandlerTimeout && x.topic.DefaultTimeout) {
+		why.Advice.Permanent = why.Advice.Permanent || x.hasRecurred(why)
+	}
 	ended, err := x.complete(&why)
 	if err == nil {
 		_, err = x.maintenance.AfterFailure(x.Context, x.delivery, ended)
@@ -41,12 +46,23 @@ func (x *execution) fail(why lifecycle.Failure) error {
 	return err
 }
 
+// hasRecurred reports whether the two attempts before this one have failed in the same way.
+func (x *execution) hasRecurred(why lifecycle.Failure) bool {
+	const earlier = 2
+	if x.attempt.Number <= earlier {
+		return false
+	}
+	reply, err := x.Run(x.Context, x.hurried(x.Commands.LastAttempts([]lifecycle.Delivery{x.delivery}), 0))
+	x.Report(err)
+	alike := slices.DeleteFunc(lifecycle.DecodeAttempts(reply.Documents), func(a lifecycle.Attempt) bool {
+		return a.ErrorCode != why.Code || (why.Advice.Futile && document.Text(a.Error, "name") != why.Name)
+	})
+	return len(alike) >= earlier
+}
+
 // endLeftover ends a claimed attempt that must not run, because its delivery has ended or is gone.
 func (x *execution) endLeftover() error {
-	ended, err := x.complete(new(lifecycle.LeftoverFailure(x.delivery)))
-	if err == nil {
-		err = x.maintenance.Retention.ExpireLeftover(x.Context, ended, x.delivery)
-	}
+	_, err := x.complete(new(lifecycle.LeftoverFailure(x.delivery, x.topic.HistoryRetention())))
 	return err
 }
 

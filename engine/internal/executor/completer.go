@@ -47,7 +47,8 @@ func (e *Executor) completeQueued() {
 			return failures
 		})
 		pause := process.MinPause
-		if len(queue) > 1 {
+		// The next event of an ordering key waits for the end of its predecessor.
+		if len(queue) > 1 && !slices.ContainsFunc(queue, func(c completion) bool { return c.delivery.Key.Ordered }) {
 			pause = protocol.MaxEndingDelay
 		}
 		_ = e.Host.Sleep(e.UntilClosing, pause)
@@ -80,6 +81,9 @@ func (e *Executor) completeBatch(batch []completion) error {
 			e.Telemetry.DeliveryEnded(e.Context, c.delivery.Topic, lifecycle.Success)
 		}
 		e.maintenance.DeliveryEnded(c.delivery)
+	}
+	if err == nil {
+		_, err = e.maintenance.Promote(e.Context, lifecycle.Map(batch, func(c completion) lifecycle.Delivery { return c.delivery }))
 	}
 	return err
 }

@@ -27,6 +27,7 @@ type execution struct {
 	deadline     time.Duration // monotonic
 	order        *lease.Lease  // the ordering lease; nil in an unordered topic
 	prefetched   bool          // its delivery is from the window of an ordered topic
+	hasRival     bool          // another attempt of its ordering key is leased
 	next         *execution    // claimed by the command that recorded this success
 
 	state  state

@@ -13,8 +13,7 @@ import (
 // or Close gives up on the handler. Errors are only reported: the attempt continues until its
 // deadline.
 func (x *execution) heartbeat() {
-	interval := x.LockTimeout / 3
-	next := min(x.Now()+interval, x.deadline-interval/2) // the claim's reply may have been late
+	next := x.nextHeartbeat(0)
 	for !x.state.isOver() && x.Context.Err() == nil {
 		if left := next - x.Now(); left > 0 {
 			x.signal.Wait(context.Background(), left)
@@ -25,11 +24,20 @@ func (x *execution) heartbeat() {
 		if gone {
 			return
 		}
-		next = x.Now() + interval
-		if last := x.deadline - interval/2; last > x.Now() {
-			next = min(next, last) // after a slow heartbeat, a whole interval would be too late
-		}
+		next = x.nextHeartbeat(x.LockTimeout / 20)
 	}
+}
+
+// nextHeartbeat returns when to renew, at least the pause from now. That is early enough for one
+// heartbeat to stay silent and the next to arrive, however little is left of the lease: a claim's
+// reply can be late, and an ordered topic's attempts share one lease.
+func (x *execution) nextHeartbeat(pause time.Duration) time.Duration {
+	now, interval := x.Now(), x.LockTimeout/3
+	if now >= x.deadline {
+		return now + interval
+	}
+	latest := x.deadline - x.LockTimeout/4 - interval/2
+	return max(now+pause, min(now+interval, latest))
 }
 
 // renew extends the ordering lease first, and then the attempt's lease, but not beyond the ordering
@@ -78,5 +86,12 @@ const minTimeout = time.Second
 // doubles the wait, in case the database is slow instead.
 func (e *Executor) hurried(command store.Command, earlierTries int) store.Command {
 	command.Timeout = max(e.LockTimeout/4, minTimeout) << min(earlierTries, 2)
+	return command
+}
+
+// beforeDeadline is for a command that a handler's start waits for. It is given up while there is
+// time to release the attempt, so that one silent connection does not use the attempt up.
+func (e *Executor) beforeDeadline(command store.Command, deadline time.Duration) store.Command {
+	command.Timeout = max(deadline-e.Now()-e.LockTimeout/4, minTimeout)
 	return command
 }

@@ -136,7 +136,8 @@ func (e *Executor) scanCandidates(topic *subscription.Topic, q *claimQueue, batc
 // leaseAll leases those of the attempts that are still claimable, and reads their events.
 func (e *Executor) leaseAll(topic *subscription.Topic, owner string, attempts []lifecycle.Attempt) ([]*execution, error) {
 	token, deadline := e.Host.NewID(), lease.Deadline(e.Now(), e.LockTimeout)
-	reply, err := e.Run(e.Context, e.Commands.ClaimBatch(attempts, lifecycle.Claim{Owner: owner, Token: token, NoSuspect: e.hasSuspect}))
+	claim := e.Commands.ClaimBatch(attempts, lifecycle.Claim{Owner: owner, Token: token, NoSuspect: e.hasSuspect})
+	reply, err := e.Run(e.Context, e.beforeDeadline(claim, deadline))
 	if err != nil {
 		e.releaseBatch(topic, attempts, token, len(attempts))
 		return nil, err
@@ -148,7 +149,7 @@ func (e *Executor) leaseAll(topic *subscription.Topic, owner string, attempts []
 	if int(reply.Matched) < len(attempts) {
 		partial = token
 	}
-	read, err := e.Run(e.Context, e.Commands.ReadClaimed(attempts, partial, reply.Time))
+	read, err := e.Run(e.Context, e.beforeDeadline(e.Commands.ReadClaimed(attempts, partial, reply.Time), deadline))
 	if err != nil {
 		// Many large events may not fit into the client's timeout.
 		e.stateOf(topic).claims.aloneUntil = e.Now() + e.LockTimeout
@@ -159,7 +160,9 @@ func (e *Executor) leaseAll(topic *subscription.Topic, owner string, attempts []
 	found := lifecycle.DecodeJoined(read.Documents)
 	var claimed []*execution
 	for _, attempt := range attempts {
-		isLeased := partial == "" || slices.ContainsFunc(found.Attempts, func(a lifecycle.Attempt) bool { return a.ID == attempt.ID })
+		isLeased := partial == "" || slices.ContainsFunc(found.Attempts, func(a lifecycle.Attempt) bool {
+			return a.ID == attempt.ID && a.LockToken == token
+		})
 		// A scan is not a snapshot. It returns an attempt twice if that moves in the index.
 		isRepeated := slices.ContainsFunc(claimed, func(x *execution) bool { return x.attempt.ID == attempt.ID })
 		if isLeased && !isRepeated {

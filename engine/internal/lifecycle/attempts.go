@@ -66,7 +66,7 @@ func (c *Commands) attemptFields(delivery Delivery, number int64) bson.D {
 	if delivery.RetriedAfter != 0 {
 		fields = append(fields, is(RetriedAfter, delivery.RetriedAfter))
 	}
-	return fields
+	return append(fields, delivery.Key.field()...)
 }
 
 // Held names an attempt, and the token with which a worker leased it.
@@ -117,6 +117,22 @@ func (c *Commands) Snooze(attempt Held, delay time.Duration) store.Command {
 	}
 }
 
+// Redate makes a topic's attempts due that were created without a delay, at a time which the
+// database's clock has been set back from. now is a reading of that clock.
+func (c *Commands) Redate(topic string, now bson.DateTime) store.Command {
+	return store.Command{
+		Point: protocol.AttemptRedate, Kind: store.Update, Collection: c.History, Multi: true, Hint: IndexClaimable,
+		Filter: append(c.PendingIn(topic), is("lockToken", absent), is("nextAttemptAt", bson.D{is("$gt", now)}),
+			is("snoozes", absent), is("$expr", bson.D{is("$lte", bson.A{"$nextAttemptAt", "$createdAt"})})),
+		Update: set(is("nextAttemptAt", now)),
+	}
+}
+
+// IsMisdated reports whether Redate would change the attempt.
+func (a Attempt) IsMisdated(now bson.DateTime) bool {
+	return a.Status == Pending && a.LockToken == "" && !a.Snoozed && now < a.DueAt && a.DueAt <= a.CreatedAt
+}
+
 // ReleaseBatch releases what ClaimBatch leased.
 func (c *Commands) ReleaseBatch(candidates []Attempt, token string) store.Command {
 	return store.Command{
@@ -136,7 +152,13 @@ func outcome(status string, extra ...bson.E) []bson.D {
 	return append(setStage(append(fields, extra...)...), bson.D{is("$unset", bson.A{"expiresAt"})})
 }
 
-func failed(why Failure) []bson.D { return outcome(Error, is("error", literal(why.document()))) }
+func failed(why Failure) []bson.D {
+	update := outcome(Error, is("error", literal(why.document())))
+	if why.TTL > 0 {
+		update = append(update, setStage(is("expiresAt", nowPlus(why.TTL)))...)
+	}
+	return update
+}
 
 var (
 	succeeded  = outcome(Success)
@@ -178,21 +200,27 @@ var (
 	byLeaseExpiry = Ascending("lockedUntil")
 )
 
-// Reap fails one attempt whose lease has expired, and returns it. Finding and ending it is one
-// command, so no heartbeat can come between.
-func (c *Commands) Reap(topics Topics) store.Command {
+// ExpiredAttempts finds attempts whose lease has expired.
+func (c *Commands) ExpiredAttempts(topics Topics, limit int) store.Command {
 	return store.Command{
-		Point: protocol.Reap, Kind: store.FindAndModify, Collection: c.History,
+		Point: protocol.ReapScan, Kind: store.Find, Collection: c.History, Sort: byLeaseExpiry, Limit: int64(limit),
 		Filter: bson.D{c.ofGroup, topics.filter, isPending, is("lockToken", present), wasLeased, LeaseExpired},
-		Sort:   byLeaseExpiry, Pipeline: workerLost,
+	}
+}
+
+// Reap fails an attempt if its lease is still expired, and returns it.
+func (c *Commands) Reap(attempt Attempt) store.Command {
+	return store.Command{
+		Point: protocol.Reap, Kind: store.FindAndModify, Collection: c.History, Hint: indexID,
+		Filter: bson.D{is("_id", attempt.ID), isPending, is("lockToken", present), LeaseExpired}, Pipeline: workerLost,
 	}
 }
 
 // EndLeftover fails an attempt whose delivery has ended or is gone, and returns it. If a worker has
 // claimed it meanwhile, that worker ends it.
-func (c *Commands) EndLeftover(attempt Attempt, delivery Delivery) store.Command {
+func (c *Commands) EndLeftover(attempt Attempt, why Failure) store.Command {
 	return store.Command{
 		Point: protocol.LeftoverEnd, Kind: store.FindAndModify, Collection: c.History,
-		Filter: bson.D{is("_id", attempt.ID), isPending, LeaseExpired}, Pipeline: failed(LeftoverFailure(delivery)),
+		Filter: bson.D{is("_id", attempt.ID), isPending, LeaseExpired}, Pipeline: failed(why),
 	}
 }

@@ -76,6 +76,16 @@ func union(collection string, stages ...bson.D) bson.D {
 	return bson.D{is("$unionWith", bson.D{is("coll", collection), is("pipeline", pipeline)})}
 }
 
+// lookup is a stage that joins the results of a pipeline on the matching documents of a collection.
+func lookup(as, from, local, foreign string, stages ...bson.D) bson.D {
+	pipeline := bson.A(Map(stages, func(stage bson.D) any { return stage }))
+	return bson.D{is("$lookup", bson.D{
+		is("from", from), is("localField", local), is("foreignField", foreign), is("as", as), is("pipeline", pipeline),
+	})}
+}
+
+var limitOne = bson.D{is("$limit", int32(1))}
+
 // setStage is an update pipeline that sets the fields.
 func setStage(fields ...bson.E) []bson.D { return []bson.D{{is("$set", bson.D(fields))}} }
 

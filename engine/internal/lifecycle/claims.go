@@ -117,7 +117,7 @@ func (c *Commands) HandOff(finished Held, next Attempt, claim Claim, deadline bs
 // The worker does not read the delivery again. If it was paused, the delivery may have been
 // repaired, handled and removed meanwhile. So the write fails from FastPathDeadline on.
 func (c *Commands) CreateClaimed(id string, delivery Delivery, stamp bson.Timestamp, claim Claim) store.Command {
-	fields := bson.D{is("createdAt", valueBefore("$$NOW", FastPathDeadline(stamp))), is("nextAttemptAt", "$$NOW")}
+	fields := bson.D{is("createdAt", ValueBefore("$$NOW", FastPathDeadline(stamp))), is("nextAttemptAt", "$$NOW")}
 	for _, field := range c.attemptFields(delivery, 1) {
 		fields = append(fields, is(field.Key, literal(field.Value)))
 	}

@@ -8,11 +8,12 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// Collections names the engine's four collections.
+// Collections names the engine's collections.
 type Collections struct {
-	Events, Subscriptions, Deliveries, History string
+	Events, Subscriptions, Deliveries, History, Coordination string
 }
 
 // Frequent commands name their index. Several indexes fit most of them, and choosing one costs the
@@ -48,7 +49,9 @@ type Commands struct {
 // NewCommands returns the commands of a group whose attempts are leased for lockTimeout.
 func NewCommands(prefix, group string, lockTimeout time.Duration) *Commands {
 	return &Commands{
-		Collections: Collections{prefix + ".events", prefix + ".subscriptions", prefix + ".deliveries", prefix + ".history"},
+		Collections: Collections{
+			prefix + ".events", prefix + ".subscriptions", prefix + ".deliveries", prefix + ".history", prefix + ".coordination",
+		},
 		ofGroup:     is("consumerGroup", group),
 		leaseEnd:    nowPlus(lockTimeout),
 		minLeaseEnd: nowPlus(lockTimeout / 10),
@@ -85,6 +88,15 @@ var (
 	hasEnded  = in("status", []string{Success, Error})
 )
 
+// withNow is the field of a projection that returns the database's clock.
+var withNow = is("now", "$$NOW")
+
+// DecodeNow reads the database's clock from a document of a query that has asked for it.
+func DecodeNow(found bson.D) bson.DateTime {
+	now, _ := document.Get(found, withNow.Key).(bson.DateTime)
+	return now
+}
+
 func nowPlus(span time.Duration) bson.D {
 	return bson.D{is("$add", bson.A{"$$NOW", span.Milliseconds()})}
 }
@@ -96,9 +108,9 @@ func extended(field string, end any) bson.E {
 
 func before(deadline bson.DateTime) bson.D { return bson.D{is("$lt", bson.A{"$$NOW", deadline})} }
 
-// valueBefore evaluates to the value until the deadline. From then on it fails the whole update
+// ValueBefore evaluates to the value until the deadline. From then on it fails the whole update
 // with store.CodeConversionFailure. It fences upserts, which a filter cannot do.
-func valueBefore(value any, deadline bson.DateTime) bson.D {
+func ValueBefore(value any, deadline bson.DateTime) bson.D {
 	return bson.D{is("$cond", bson.A{before(deadline), value, failUpdate})}
 }
 
@@ -106,7 +118,7 @@ func valueBefore(value any, deadline bson.DateTime) bson.D {
 // field, so that the server does not evaluate it in advance, as it does with constants.
 var failUpdate = bson.D{is("$toLong", bson.D{is("$concat", bson.A{"too late to materialize", ifNull("none", "")})})}
 
-// MissedDeadline reports whether valueBefore has failed a write, or any statement of a batch.
+// MissedDeadline reports whether ValueBefore has failed a write, or any statement of a batch.
 func MissedDeadline(err error) bool {
 	tooLate := func(e *store.Error) bool { return e.Code == store.CodeConversionFailure }
 	server, ok := errors.AsType[*store.Error](err)

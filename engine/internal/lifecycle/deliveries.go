@@ -14,12 +14,16 @@ import (
 // ServerTime, as a creation date, stands for the database's clock.
 const ServerTime bson.DateTime = 0
 
-// NewDelivery returns the pending delivery of an event.
-func NewDelivery(id string, event Event) Delivery {
+// NewDelivery returns the pending delivery of an event to a group with the policy.
+func (p Policy) NewDelivery(id string, event Event) Delivery {
+	var key Key
+	if p.ByKey {
+		key = Key{Name: event.OrderingKey, Ordered: true}
+	}
 	return Delivery{
 		ID: id, EventID: event.ID, Topic: event.Topic, Status: Pending,
 		OrderKey: event.OrderKey(), Restamped: event.NewStamp(), EventCreatedAt: event.CreatedAt, Legacy: event.Legacy(),
-		NotBefore: event.NotBefore, Inherited: event.Inherited,
+		NotBefore: event.NotBefore, Inherited: event.Inherited, Key: key,
 	}
 }
 
@@ -46,7 +50,7 @@ func (d Delivery) identity() bson.D {
 	if d.KeyGroup != "" {
 		fields = append(fields, is(keyGroupField, d.KeyGroup))
 	}
-	return fields
+	return append(fields, d.Key.field()...)
 }
 
 // UpsertDeliveries creates deliveries, but only before the deadline. It adds missing fields to
@@ -58,12 +62,16 @@ func (c *Commands) UpsertDeliveries(deliveries []Delivery, now, deadline bson.Da
 	}
 	upsert := func(delivery Delivery) store.Statement {
 		fields := bson.D{
-			is("status", ifNull("status", valueBefore(Pending, deadline))),
+			is("status", ifNull("status", ValueBefore(Pending, deadline))),
 			is("createdAt", ifNull("createdAt", created)),
 			is("updatedAt", ifNull("updatedAt", created)),
 		}
 		for _, field := range delivery.identity() {
 			fields = append(fields, is(field.Key, ifNull(field.Key, literal(field.Value))))
+		}
+		if delivery.Key.Ordered { // a finished delivery must not join its queue again
+			exists := bson.D{is("$gt", bson.A{"$status", nil})}
+			fields = append(fields, is(QueuedKey, bson.D{is("$cond", bson.A{exists, "$" + QueuedKey, literal(delivery.Key.Name)})}))
 		}
 		return store.Statement{
 			Filter: bson.D{c.ofGroup, is("eventId", delivery.EventID)}, Pipeline: setStage(fields...), Upsert: true,
@@ -82,7 +90,10 @@ func (c *Commands) InsertDeliveries(deliveries []Delivery, now, deadline bson.Da
 	insert := func(delivery Delivery) store.Statement {
 		fields := append(delivery.identity(), c.ofGroup, is("eventId", delivery.EventID),
 			isPending, is("createdAt", now), is("updatedAt", now))
-		merged := bson.D{is("$mergeObjects", bson.A{valueBefore(literal(fields), deadline), "$$ROOT"})}
+		if delivery.Key.Ordered {
+			fields = append(fields, is(QueuedKey, delivery.Key.Name))
+		}
+		merged := bson.D{is("$mergeObjects", bson.A{ValueBefore(literal(fields), deadline), "$$ROOT"})}
 		return store.Statement{
 			Filter: bson.D{is("_id", delivery.ID)}, Pipeline: []bson.D{{is("$replaceWith", merged)}},
 			Upsert: true, Multi: true,
@@ -100,7 +111,11 @@ func endedBy(last Attempt, status string, extra ...bson.E) bson.D {
 	fields := bson.D{
 		is("status", status), is("finalAttempt", last.Number), is("endedAt", last.EndedAt), is("updatedAt", last.EndedAt),
 	}
-	return set(append(fields, extra...)...)
+	update := set(append(fields, extra...)...)
+	if status == Success && last.Key.Ordered {
+		update = append(update, unset(QueuedKey))
+	}
+	return update
 }
 
 func (c *Commands) endDelivery(point store.Point, last Attempt, update bson.D) store.Command {
@@ -115,11 +130,11 @@ func (c *Commands) SucceedDelivery(last Attempt) store.Command {
 	return c.endDelivery(protocol.DeliverySucceed, last, endedBy(last, Success))
 }
 
-// FailDelivery ends the delivery of a failed attempt, and returns it. With keep, it does not expire
-// unless an operator has skipped it.
-func (c *Commands) FailDelivery(last Attempt, keep bool) store.Command {
+// FailDelivery ends the delivery of a failed attempt, and returns it. It is kept, unless an
+// operator has skipped it.
+func (c *Commands) FailDelivery(last Attempt) store.Command {
 	fields := bson.D{is("error", last.Error)}
-	if keep && last.ErrorCode != CodeSkipped {
+	if last.ErrorCode != CodeSkipped {
 		fields = append(fields, is("expiresAt", Never))
 	}
 	return c.endDelivery(protocol.DeliveryFail, last, endedBy(last, Error, fields...))
@@ -130,7 +145,8 @@ func (c *Commands) FailDelivery(last Attempt, keep bool) store.Command {
 // the event has been handled in any case.
 func (c *Commands) SucceedDeliveries(attempts []Attempt) store.Command {
 	var statements []store.Statement
-	for _, alike := range GroupBy(attempts, func(a Attempt) [2]int64 { return [2]int64{a.Number, int64(a.EndedAt)} }) {
+	values := func(a Attempt) [3]any { return [3]any{a.Number, a.EndedAt, a.Key.Ordered} }
+	for _, alike := range GroupBy(attempts, values) {
 		statements = append(statements, store.Statement{
 			Filter: bson.D{among("_id", alike, attemptDeliveryID), isPending},
 			Update: endedBy(alike[0], Success), Multi: len(attempts) > 1,

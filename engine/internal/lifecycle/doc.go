@@ -25,7 +25,7 @@
 // A test checks that the tables list every write, and that claims and outcomes are fenced as
 // stated.
 //
-// Attempts (attempts.go, claims.go):
+// Attempts (attempts.go, claims.go, ordering_keys.go):
 //
 //	CreateFirstAttempts   unique            a claimable attempt
 //	RepairFirstAttempts   unique            claimable attempts
@@ -39,12 +39,14 @@
 //	Heartbeat             held              a later expiry
 //	Release               held              a claimable attempt
 //	Snooze                held              an attempt that becomes claimable
+//	GiveWay               held              an attempt that becomes claimable
+//	Redate                unclaimed         claimable attempts
 //	ReleaseBatch          held              claimable attempts
 //	Succeed               held              a pending delivery: reconciliation ends it
 //	SucceedBatch          held              the same, for each attempt
 //	Fail                  held              a pending delivery: reconciliation retries or ends it
 //	Reap                  expired           the same
-//	EndLeftover           expired           an ended attempt without an expiry
+//	EndLeftover           expired           nothing
 //
 // Deliveries (deliveries.go, retention.go):
 //
@@ -53,13 +55,13 @@
 //	SucceedDelivery       pending, not retried  nothing
 //	SucceedDeliveries     pending               nothing
 //	FailDelivery          pending, not retried  nothing
-//	DeleteAttempts        not retried           a delivery without them: retention finds it again
+//	DeleteAttempts        not retried           a delivery without them: the collector finds it again
 //	DeleteDeliveries      not retried           nothing
-//	ExpireLeftover        not retried           nothing
+//	Dequeue               not retried           a head without its attempt: reconciliation creates it
 //	KeepFailedAttempts    the expiry read       a failure with a TTL: the collector finds it again
 //	KeepFailures          failed                nothing
 //
-// Subscriptions (subscriptions.go, cursors.go):
+// Subscriptions (subscriptions.go, cursors.go, replica.go, gaps.go):
 //
 //	CreateSubscription    unique             no consumer: the next Subscribe adopts it
 //	RestoreSubscription   unique             nothing
@@ -72,8 +74,9 @@
 //	SwapCursor            expired, the cursor read   nothing
 //	RecordReplica         none               nothing
 //	RecordAudit           the version read   nothing
-//	RecordScan            none               nothing
-//	TakeReview            past its date      old history: the next review deletes it
+//	RecordExpiry          none               nothing
+//	RecordGap             none               a gap: a replica of the group reports it
+//	MarkGapReported       the gap read       nothing
 //
 // A group that replaces another (handover.go), before its CreateSubscription:
 //
@@ -95,11 +98,14 @@
 //	RestampMarked         stamp, marked   a marked event
 //	Unmark                stamp, marked   an event with a confirmed stamp
 //
-// The collector (collection.go):
+// Retention, and the start of new groups (collection.go, coordination.go):
 //
-//	ProtectEvents         a TTL           nothing
-//	PostponeEvents        past its date   nothing
-//	DeleteEvents          stamp           nothing
+//	KeepEvents            none                    nothing
+//	DeleteEvents          stamp, past its date    nothing
+//	AcquireCollector      expired                 a lease without a holder: it expires
+//	RenewCollector        token                   a later expiry
+//	ReleaseCollector      token                   nothing
+//	ProposeStart          unique                  a start without a group: the next one takes it
 //
 // An operator's retry (operator.go) begins with a write of package operate, which reopens the
 // delivery. That package also has the writes of its other actions. Any replica completes the retry:
@@ -107,6 +113,6 @@
 //	KeepAttempts          not retried     no next attempt: reconciliation creates it
 //	CreateAttempt         unique          a claimable attempt
 //
-// The read commands are in queries.go, scans.go and next.go. What only Pulse and the data of older
-// releases need is in pulse.go and releases.go, which a reader of the protocol can skip.
+// The read commands are in queries.go, scans.go, next.go and progress.go. What only Pulse and the
+// data of older releases need is in pulse.go and releases.go, which a reader can skip.
 package lifecycle

@@ -64,6 +64,13 @@ func DecodeEvent(stored bson.D) (event Event) {
 			event.First, _ = field.Value.(bson.Timestamp)
 		case "unsettled":
 			event.Marked, _ = field.Value.(bool)
+		case keptUntilField, "expiresAt":
+			date, _ := field.Value.(bson.DateTime)
+			event.KeptUntil = min(date, cmp.Or(event.KeptUntil, date))
+		case "expireUnfinished":
+			event.MayExpire, _ = field.Value.(bool)
+		case OrderingKey:
+			event.OrderingKey, _ = field.Value.(string)
 		case "delayedAt":
 			delayedAt, _ = field.Value.(bson.DateTime)
 		case "delayMs":
@@ -79,6 +86,9 @@ func DecodeEvent(stored bson.D) (event Event) {
 // DecodeEvents decodes the result of a query.
 func DecodeEvents(stored []bson.D) []Event { return Map(stored, DecodeEvent) }
 
+// EventIDs lists the IDs of events.
+func EventIDs(events []Event) []string { return Map(events, func(e Event) string { return e.ID }) }
+
 // Subscription is a consumer group's state for one topic. It never expires.
 type Subscription struct {
 	ID, Group, Topic string
@@ -90,9 +100,13 @@ type Subscription struct {
 	Successor     Successor
 	Predecessors  []Predecessor // newest first
 	PollInterval  time.Duration // zero if no replica has recorded one
-	// ReplicaRetention is the Policy.Retention of the replica that has subscribed last. It is
-	// stored only if the policy has none, as one of Pulse.
-	ReplicaRetention int64
+	Replica       ReplicaOptions
+
+	CreatedAt    bson.DateTime // by its creator's clock
+	ResumedAt    bson.DateTime // when an operator last ended a pause, or zero
+	DiscoveredAt bson.DateTime // when a replica of an earlier release last scanned, or zero
+	Gap          Gap
+	Expiry       Expiry
 
 	Cursor       Position
 	LegacyCursor Position
@@ -103,11 +117,9 @@ type Subscription struct {
 	AuditedFrom  bson.Timestamp // where it has started under this policy, or a later stamp
 }
 
-const replicaRetentionField = "replicaRetentionMs"
-
 // DecodeSubscription decodes a document of the subscriptions collection.
 func DecodeSubscription(stored bson.D) Subscription {
-	s := Subscription{Policy: decodePolicy(stored)}
+	s := Subscription{Policy: decodePolicy(stored), Replica: decodeReplicaOptions(stored)}
 	s.Audited = decodeAudited(stored, s.Policy.Version)
 	s.AuditedFrom = cmp.Or(decodeAuditedFrom(stored, s.Policy.Version), s.Audited.Sequence)
 	for _, field := range stored {
@@ -128,8 +140,18 @@ func DecodeSubscription(stored bson.D) Subscription {
 			s.Successor = decodeSuccessor(field.Value)
 		case PollIntervalField:
 			s.PollInterval = time.Duration(document.Integer(field.Value)) * time.Millisecond
-		case replicaRetentionField:
-			s.ReplicaRetention = document.Integer(field.Value)
+		case "createdAt":
+			s.CreatedAt, _ = field.Value.(bson.DateTime)
+		case "actions":
+			s.ResumedAt = lastAction(field.Value, "resume")
+		case "discoveredAt":
+			s.DiscoveredAt, _ = field.Value.(bson.DateTime)
+		case "undiscovered":
+			s.Gap = decodeGap(field.Value)
+		case "expiringAt":
+			s.Expiry.SeenAt, _ = field.Value.(bson.DateTime)
+		case "expiringAfterMs":
+			s.Expiry.After = document.Integer(field.Value)
 		case PredecessorsField:
 			s.Predecessors = decodePredecessors(field.Value)
 		case dueDatesField:
@@ -182,6 +204,7 @@ type Delivery struct {
 	InheritedAt    bson.DateTime // when a takeover last copied it, or zero
 	KeyGroup       string        // see RecordKeyGroup
 	Inherited      bson.D        // see InheritedFailure
+	Key            Key
 }
 
 // DecodeDelivery decodes a document of the deliveries collection.
@@ -222,6 +245,8 @@ func DecodeDelivery(stored bson.D) (d Delivery) {
 			d.Inherited, _ = field.Value.(bson.D)
 		case keyGroupField:
 			d.KeyGroup, _ = field.Value.(string)
+		case OrderingKey:
+			d.Key = decodeKey(field.Value)
 		case "inheritedAt":
 			d.InheritedAt, _ = field.Value.(bson.DateTime)
 		case "notBefore":
@@ -256,7 +281,7 @@ func (d Delivery) Published() bson.DateTime {
 	return cmp.Or(bson.DateTime(d.OrderKey.T)*1000, d.EventCreatedAt)
 }
 
-// EventPosition is the position that the group's cursor must pass before the delivery is deleted.
+// EventPosition is the position of the delivery's event when it was discovered.
 func (d Delivery) EventPosition() Position {
 	if d.Legacy {
 		return Position{CreatedAt: d.EventCreatedAt, EventID: d.EventID}
@@ -274,6 +299,9 @@ type Attempt struct {
 	Error                                bson.D // a stored Failure
 	RetriedAfter                         int64
 	Suspect                              bool // see suspectField
+	Key                                  Key
+	Snoozed                              bool
+	LockedUntil, HeartbeatAt             bson.DateTime
 }
 
 // DecodeAttempt decodes a document of the history collection.
@@ -296,6 +324,14 @@ func DecodeAttempt(stored bson.D) (a Attempt) {
 			a.RetriedAfter = document.Integer(field.Value)
 		case suspectField:
 			a.Suspect, _ = field.Value.(bool)
+		case OrderingKey:
+			a.Key = decodeKey(field.Value)
+		case "snoozes":
+			a.Snoozed = true
+		case "lockedUntil":
+			a.LockedUntil, _ = field.Value.(bson.DateTime)
+		case "heartbeatAt":
+			a.HeartbeatAt, _ = field.Value.(bson.DateTime)
 		case "lockToken":
 			a.LockToken, _ = field.Value.(string)
 		case "createdAt":

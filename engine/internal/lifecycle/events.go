@@ -21,11 +21,12 @@ type NewEvent struct {
 	Uncoded   []string
 	Headers   map[string]string
 	CreatedAt bson.DateTime
-	// KeptUntil is the end of its retention, or zero for never. With Expires the TTL index deletes
-	// it then, and otherwise the collector does, once every group has finished it.
-	KeptUntil bson.DateTime
-	Expires   bool
-	Delay     time.Duration
+	// KeptUntil is the end of its publisher's retention, or zero for never. With MayExpire it goes
+	// then even if its topic has no group.
+	KeptUntil   bson.DateTime
+	MayExpire   bool
+	OrderingKey string
+	Delay       time.Duration
 	// Marked is set if the publisher cannot check when the event becomes visible. Discovery then
 	// checks instead.
 	Marked bool
@@ -60,12 +61,14 @@ func (e NewEvent) upsert() store.Statement {
 		header := func(name string) bson.E { return is(name, e.Headers[name]) }
 		fields = append(fields, is("headers", bson.D(Map(slices.Sorted(maps.Keys(e.Headers)), header))))
 	}
-	switch {
-	case e.KeptUntil == 0:
-	case e.Expires:
-		fields = append(fields, is("expiresAt", e.KeptUntil))
-	default:
+	if e.KeptUntil != 0 {
 		fields = append(fields, is(keptUntilField, e.KeptUntil))
+	}
+	if e.MayExpire {
+		fields = append(fields, is("expireUnfinished", true))
+	}
+	if e.OrderingKey != "" {
+		fields = append(fields, is(OrderingKey, e.OrderingKey))
 	}
 	if e.Marked {
 		fields = append(fields, isMarked)

@@ -24,6 +24,7 @@ const (
 type Failure struct {
 	Code, Name, Message, Stack string
 	Advice                     Advice
+	TTL                        time.Duration // of the attempt, or zero; only a leftover has one
 }
 
 // Limits of a record's texts, in bytes. An oversized error must not fail the write that records it.
@@ -63,12 +64,14 @@ func withoutMiddle(text string, limit int) string {
 }
 
 // LeftoverFailure is the failure of an attempt whose delivery has ended or is gone. For a missing
-// delivery, pass the zero value.
-func LeftoverFailure(delivery Delivery) Failure {
+// delivery, pass the zero value. The collector finds attempts only by their deliveries, so the same
+// write gives the attempt a TTL, unless the retention of history is negative.
+func LeftoverFailure(delivery Delivery, retention time.Duration) Failure {
+	f := Failure{Code: CodeAlreadyTerminal, Name: "Leftover", Message: "the delivery had ended as " + delivery.Status, TTL: retention}
 	if delivery.Status == "" {
-		return Failure{Code: CodeDeliveryMissing, Name: "Leftover", Message: "the delivery was removed by retention"}
+		f.Code, f.Message = CodeDeliveryMissing, "the delivery was removed by retention"
 	}
-	return Failure{Code: CodeAlreadyTerminal, Name: "Leftover", Message: "the delivery had ended as " + delivery.Status}
+	return f
 }
 
 // Advice is a handler's request about whether and when to retry.
@@ -77,6 +80,7 @@ type Advice struct {
 	HasDelay  bool
 	Delay     time.Duration
 	Snooze    bool // the attempt itself runs again after Delay; never stored
+	Futile    bool // it is Permanent once it has recurred; never stored
 }
 
 func (a Advice) fields() bson.D {

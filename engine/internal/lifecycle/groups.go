@@ -29,6 +29,11 @@ func (c *Commands) GroupsOf(topics []string, asOf bson.Timestamp) store.Command 
 	}
 }
 
+// AllGroups is GroupsOf for all topics.
+func (c *Commands) AllGroups() store.Command {
+	return store.Command{Point: protocol.SubscriptionGroups, Kind: store.Find, Collection: c.Subscriptions, Sort: byID}
+}
+
 // DecodeGroups decodes the result of GroupsOf. removed is when an operator last removed a group, or
 // zero.
 func DecodeGroups(found []bson.D) (groups []Subscription, removed bson.Timestamp) {

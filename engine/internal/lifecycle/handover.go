@@ -45,14 +45,18 @@ func (c *Commands) OfGroup(group string) *Commands {
 }
 
 // Retire pauses another group's subscription, unless that has changed since it was read, and names
-// the successor. It returns the subscription.
+// the successor. It returns the subscription. The successor's cursors are those at the time of the
+// write: the collector may have deleted the deliveries after an older one.
 func (c *Commands) Retire(old Subscription, successor string) store.Command {
-	start := slices.Concat(bson.D{is("consumerGroup", successor)},
-		cursorFields(false, old.Cursor), cursorFields(true, old.LegacyCursor), skippedField(old.Skipped))
+	start := bson.D{is("consumerGroup", literal(successor))}
+	for _, field := range []string{"cursorSequence", "cursorSequenceEventId", "cursorCreatedAt", "cursorEventId", "skipped"} {
+		start = append(start, is(field, "$"+field))
+	}
+	whole := bson.D{is("$mergeObjects", bson.A{start})} // a plain document would be merged with a former one
 	return store.Command{
 		Point: protocol.SubscriptionRetire, Kind: store.FindAndModify, Collection: c.Subscriptions,
 		Filter: bson.D{is("_id", old.ID), CounterEquals(PauseRevision, old.PauseRevision)},
-		Pipeline: setStage(is(Paused, true), is(PauseRevision, old.PauseRevision+1), is(SuccessorField, literal(start)),
+		Pipeline: setStage(is(Paused, true), is(PauseRevision, old.PauseRevision+1), is(SuccessorField, whole),
 			RecordAction("pause", retiredBy+successor, retiredReason)),
 	}
 }
@@ -112,23 +116,6 @@ func (c *Commands) DiscardCopies(copies []Delivery) store.Command {
 	return store.Command{
 		Point: protocol.SubscriptionInherit, Kind: store.Delete, Collection: c.Deliveries, Multi: true,
 		Filter: bson.D{among("_id", copies, deliveryID), isPending, is("inheritedAt", bson.D{is("$not", bson.D{is("$gt", read)})})},
-	}
-}
-
-// PollIntervalField is the longest poll interval with which a replica has subscribed. A takeover
-// must give each of them time to see the pause.
-const PollIntervalField = "pollIntervalMs"
-
-// RecordReplica raises the subscription's poll interval, stores its ReplicaRetention unless that is
-// zero, and returns the subscription.
-func (c *Commands) RecordReplica(subscription string, interval time.Duration, retention int64) store.Command {
-	fields := bson.D{extended(PollIntervalField, interval.Milliseconds())}
-	if retention != 0 {
-		fields = append(fields, is(replicaRetentionField, retention))
-	}
-	return store.Command{
-		Point: protocol.SubscriptionReplace, Kind: store.FindAndModify, Collection: c.Subscriptions,
-		Filter: bson.D{is("_id", subscription)}, Pipeline: setStage(fields...),
 	}
 }
 

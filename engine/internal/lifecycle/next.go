@@ -13,12 +13,7 @@ import (
 // few documents for each topic, however many wait.
 func (c *Commands) NextAttempts(ordered, unordered []string) store.Command {
 	first := func(as, from, local, foreign string, filter, order, fields bson.D) bson.D {
-		return bson.D{is("$lookup", bson.D{
-			is("from", from), is("localField", local), is("foreignField", foreign), is("as", as),
-			is("pipeline", bson.A{
-				match(filter...), bson.D{is("$sort", order)}, bson.D{is("$limit", int32(1))}, bson.D{is("$project", fields)},
-			}),
-		})}
+		return lookup(as, from, local, foreign, match(filter...), bson.D{is("$sort", order)}, limitOne, bson.D{is("$project", fields)})
 	}
 	of := func(topics []string) bson.D { return match(c.ofGroup, in("topic", topics)) }
 	state := Ascending("status", "lockToken", "nextAttemptAt")
@@ -35,23 +30,16 @@ func (c *Commands) NextAttempts(ordered, unordered []string) store.Command {
 	}
 }
 
-// DecodeIdleTopics returns the topics of NextAttempts in which a worker would find nothing to do,
-// each with the ID of the head that holds it up, if any. A head that lacks its attempt or its order
-// key needs a worker, which repairs it.
-func DecodeIdleTopics(found []bson.D) map[string]string {
-	idle := map[string]string{}
+// DecodeIdleTopics returns the topics of NextAttempts in which a worker would find nothing to do.
+// A head that lacks its attempt or its order key needs a worker, which repairs it.
+func DecodeIdleTopics(found []bson.D) map[string]bool {
+	idle := map[string]bool{}
 	for _, topic := range found {
-		only := func(field string) (stored bson.D) {
-			if all, _ := document.Get(topic, field).(bson.A); len(all) > 0 {
-				stored, _ = all[0].(bson.D)
-			}
-			return stored
-		}
-		head, next := DecodeDelivery(only("head")), DecodeAttempt(only("next"))
+		head, next := DecodeDelivery(firstJoined(topic, "head")), DecodeAttempt(firstJoined(topic, "next"))
 		isDue := next.ID != "" && next.LockToken == "" && next.DueAt <= DecodeNow(topic)
 		needsRepair := head.ID != "" && (next.ID == "" || head.OrderKey.IsZero())
 		if !isDue && !needsRepair {
-			idle[document.Text(topic, "topic")] = head.ID
+			idle[document.Text(topic, "topic")] = true
 		}
 	}
 	return idle

@@ -5,6 +5,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 // The stored protocol between operators (package operate) and replicas.
@@ -34,6 +35,17 @@ func RecordAction(kind, by, reason string) bson.E {
 	return is("actions", bson.D{is("$slice", bson.A{all, int32(-keptActions)})})
 }
 
+// lastAction returns the time of the latest recorded action of a kind, or zero.
+func lastAction(actions any, kind string) (at bson.DateTime) {
+	all, _ := actions.(bson.A)
+	for _, entry := range all {
+		if action, _ := entry.(bson.D); document.Text(action, "kind") == kind {
+			at, _ = document.Get(action, "at").(bson.DateTime)
+		}
+	}
+	return at
+}
+
 // CounterEquals matches a counter that is absent while it is zero.
 func CounterEquals(field string, value int64) bson.E {
 	if value == 0 {
@@ -58,6 +70,7 @@ type Retry struct {
 	Delivery, Event, Group, Topic string
 	After                         int64 // the number of its last attempt
 	At                            bson.DateTime
+	Key                           Key
 }
 
 // KeepAttempts removes the expiry of the earlier attempts. It must precede CreateAttempt, whose
@@ -74,11 +87,11 @@ func (r Retry) KeepAttempts(history string) store.Command {
 func (r Retry) CreateAttempt(history, id string) store.Command {
 	return store.Command{
 		Point: protocol.RetryAttempt, Kind: store.Insert, Collection: history,
-		Documents: []bson.D{{
+		Documents: []bson.D{append(bson.D{
 			is("_id", id), is("deliveryId", r.Delivery), is("eventId", r.Event),
 			is("consumerGroup", r.Group), is("topic", r.Topic),
 			is("attempt", r.After+1), isPending, is(RetriedAfter, r.After),
 			is("createdAt", r.At), is("nextAttemptAt", r.At),
-		}},
+		}, r.Key.field()...)},
 	}
 }

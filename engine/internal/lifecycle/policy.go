@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"io"
 	"math"
+	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -33,12 +34,13 @@ const MaxDuration = 100 * 365 * 24 * time.Hour
 type Policy struct {
 	Version     int64
 	Ordered     bool
+	ByKey       bool
 	OffsetReset string
 	Delivery    string
 	MaxRetries  int64
 	RetryDelay  int64   // milliseconds
 	Multiplier  float64 // of RetryDelay, for each further attempt
-	MaxDelay    int64   // milliseconds; zero for no cap
+	MaxDelay    int64   // milliseconds; zero for the default
 	Retention   int64   // of history: milliseconds, KeepForever, or zero in a legacy Pulse policy
 	Extension   Extension
 }
@@ -56,11 +58,15 @@ func (p Policy) extension() bson.E {
 	})
 }
 
-// InForce returns the policy with its extension applied.
+// DefaultMaxDelay caps the backoff, unless the first delay is longer.
+const DefaultMaxDelay = time.Hour
+
+// InForce returns the policy with its extension and the default cap applied.
 func (p Policy) InForce() Policy {
 	if p.Extension != (Extension{}) {
 		p.MaxRetries, p.MaxDelay = p.Extension.MaxRetries, p.Extension.MaxDelay
 	}
+	p.MaxDelay = cmp.Or(p.MaxDelay, max(DefaultMaxDelay.Milliseconds(), p.RetryDelay))
 	return p.Unextended()
 }
 
@@ -76,12 +82,12 @@ func decodePolicy(subscription bson.D) Policy {
 		Version:     integer("configVersion"),
 		Ordered:     document.Get(subscription, "ordered") == true,
 		OffsetReset: document.Text(subscription, "offsetReset"),
-		Delivery:    document.Text(subscription, "delivery"),
 		MaxRetries:  integer("maxRetries"),
 		RetryDelay:  integer("retryDelayMs"),
 		Multiplier:  Number(document.Get(subscription, "retryBackoffMultiplier")),
 		Retention:   integer("historyRetentionMs"),
 	}
+	p.Delivery, p.ByKey = strings.CutSuffix(document.Text(subscription, "delivery"), ByKeySuffix)
 	if integer("maxRetryDelayVersion") == p.Version {
 		p.MaxDelay = integer("maxRetryDelayMs")
 	}
@@ -92,6 +98,17 @@ func decodePolicy(subscription bson.D) Policy {
 		}
 	}
 	return p
+}
+
+// ByKeySuffix ends the stored guarantee of a group that orders by key. Replicas that do not know
+// keys would ignore a new field, but they refuse a guarantee that is not their own.
+const ByKeySuffix = "-by-key"
+
+func (p Policy) storedDelivery() string {
+	if p.ByKey {
+		return p.Delivery + ByKeySuffix
+	}
+	return p.Delivery
 }
 
 // versionedFields are what a newer version of the policy may change, besides offsetReset.
@@ -116,7 +133,7 @@ func (p Policy) versionedFields() bson.D {
 
 // Compatible reports whether replicas with the two policies can run side by side.
 func (p Policy) Compatible(other Policy) bool {
-	return p.Ordered == other.Ordered && p.Delivery == other.Delivery
+	return p.Ordered == other.Ordered && p.ByKey == other.ByKey && p.Delivery == other.Delivery
 }
 
 // Matches reports whether the stored policy p equals the wanted one, as far as p is specified.
@@ -130,10 +147,8 @@ func (p Policy) Matches(wanted Policy) bool {
 func (p Policy) String() string {
 	p = p.InForce()
 	text := fmt.Sprintf("ordered: %v, offsetReset: %s, delivery: %s, maxRetries: %d, retryDelayMs: %d, "+
-		"retryBackoffMultiplier: %v", p.Ordered, p.OffsetReset, p.Delivery, p.MaxRetries, p.RetryDelay, p.Multiplier)
-	if p.MaxDelay > 0 {
-		text += fmt.Sprintf(", maxRetryDelayMs: %d", p.MaxDelay)
-	}
+		"retryBackoffMultiplier: %v, maxRetryDelayMs: %d",
+		p.Ordered, p.OffsetReset, p.storedDelivery(), p.MaxRetries, p.RetryDelay, p.Multiplier, p.MaxDelay)
 	switch p.Retention {
 	case 0:
 	case KeepForever:
@@ -156,14 +171,19 @@ func (p Policy) RetryAfter(failed Attempt) (delay time.Duration, retry bool) {
 	case advice.HasDelay:
 		return advice.Delay, true
 	}
-	return p.backoff(failed.Number), true
+	return p.backoff(failed), true
 }
 
-// backoff is the delay between attempts n and n+1.
-func (p Policy) backoff(n int64) time.Duration {
-	factor := min(math.Pow(p.Multiplier, float64(n-1)), math.MaxFloat64) // 0 × Inf would be NaN
-	limit := cmp.Or(p.MaxDelay, MaxDuration.Milliseconds())
-	return time.Duration(min(float64(p.RetryDelay)*factor, float64(limit))) * time.Millisecond
+// backoff is the delay after a failed attempt. Events that fail together must not be retried
+// together, so it is up to a quarter longer than the policy's, or at the cap up to a fifth shorter.
+// The jitter follows from the attempt's ID.
+func (p Policy) backoff(failed Attempt) time.Duration {
+	const spread = 1.25
+	factor := min(math.Pow(p.Multiplier, float64(failed.Number-1)), math.MaxFloat64) // 0 × Inf would be NaN
+	longest := min(float64(p.RetryDelay)*factor*spread, float64(p.MaxDelay))
+	shortest := longest / spread
+	share := float64(Hash(failed.ID)%1024) / 1024
+	return time.Duration(math.Round(shortest+float64(share*(longest-shortest)))) * time.Millisecond
 }
 
 // Hash derives a pseudo-random number from an ID.

@@ -15,13 +15,14 @@ import (
 const topicsPerSort = 100
 
 // RecentChanges are the queries for the newest pending deliveries, and for the attempts that have
-// failed and succeeded last. Each finds up to limit.
-func (c *Commands) RecentChanges(topics []string, limit int, table *sizes.Table) []store.Command {
+// failed and succeeded last. With byKey, a further one finds the deliveries on which an operator
+// has given up last, which frees their keys. Each finds up to limit.
+func (c *Commands) RecentChanges(topics []string, byKey bool, limit int, table *sizes.Table) []store.Command {
 	latest := func(collection, index, by string, filter ...bson.E) store.Command {
 		return store.Command{
 			Point: protocol.ReconcileAttempts, Kind: store.Find, Collection: collection, Hint: index,
 			Filter: append(bson.D{c.ofGroup}, filter...), Sort: bson.D{is(by, int32(-1))}, Limit: int64(limit),
-			Projection: Ascending("deliveryId", "status"),
+			Projection: Ascending("deliveryId", "status", "topic", OrderingKey),
 		}
 	}
 	var queries []store.Command
@@ -32,6 +33,10 @@ func (c *Commands) RecentChanges(topics []string, limit int, table *sizes.Table)
 			latest(c.Deliveries, IndexEnded, "updatedAt", in("topic", some), isPending, is("expiresAt", absent)),
 			latest(c.History, IndexDue, "nextAttemptAt", in("topic", some), is("status", Error), reached("nextAttemptAt")),
 			latest(c.History, IndexDue, "nextAttemptAt", in("topic", some), is("status", Success)))
+		if byKey {
+			queries = append(queries,
+				latest(c.Deliveries, IndexEnded, "updatedAt", in("topic", some), is("status", Error), is("expiresAt", absent)))
+		}
 	}
 	return queries
 }

@@ -1,104 +1,103 @@
 package lifecycle
 
 import (
+	"cmp"
+	"time"
+
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// Ending a delivery writes no expiry. A process deletes it, with its attempts, once that is safe:
-// see maintenance.Retention. A document with an expiresAt is left to the TTL index.
+// Ending a delivery writes no TTL. A delivery is what keeps its event from being discovered again,
+// and a successful attempt is what keeps a pending delivery from running again. A TTL would remove
+// either while its group is down, before the next step was stored. So the collector deletes both.
 
-// PastRetention finds a page of deliveries that were finished by the cutoff, other than the given
-// ones. Each has the database's clock, for DecodeNow.
-func (c *Commands) PastRetention(topics Topics, cutoff bson.DateTime, except []string, limit int) store.Command {
-	filter := bson.D{
-		c.ofGroup, topics.filter, hasEnded, is("expiresAt", absent), is("updatedAt", bson.D{is("$not", bson.D{is("$gt", cutoff)})}),
+// HistoryRetention returns for how long the group keeps finished deliveries. It returns false if
+// that is for ever, or is left to Pulse.
+func (s Subscription) HistoryRetention() (kept time.Duration, ends bool) {
+	ms := cmp.Or(s.Policy.Retention, s.Replica.HistoryRetention)
+	return time.Duration(min(ms, MaxDuration.Milliseconds())) * time.Millisecond, ms > 0
+}
+
+// PastRetention finds a page of the group's deliveries that had ended by the cutoff, other than the
+// given ones. It leaves out those with a TTL, and the kept failures unless those expire.
+func (c *Commands) PastRetention(s Subscription, cutoff bson.DateTime, except []string, limit int) store.Command {
+	expiry := is("expiresAt", absent)
+	if s.Replica.ExpireUnfinished {
+		expiry = is("expiresAt", bson.D{is("$in", bson.A{nil, Never})})
 	}
+	filter := bson.D{c.ofGroup, is("topic", s.Topic), hasEnded, expiry, is("updatedAt", bson.D{is("$not", bson.D{is("$gt", cutoff)})})}
 	if len(except) > 0 {
 		filter = append(filter, is("_id", bson.D{is("$nin", array(except))}))
 	}
 	return store.Command{
-		Point: protocol.ReconcileUndated, Kind: store.Find, Collection: c.Deliveries,
+		Point: protocol.RetentionScan, Kind: store.Find, Collection: c.Deliveries,
 		Filter: filter, Projection: retentionFields, Hint: IndexEnded, Limit: int64(limit),
 	}
 }
 
-var retentionFields = append(Ascending("topic", "eventId", "status", "updatedAt", "endedAt", "error.code", DismissedAt, RetriedAfter,
-	"eventSequence", "eventRestamped", "eventLegacy", "eventCreatedAt"), withNow)
+var retentionFields = Ascending("topic", "eventId", "status", "updatedAt", "endedAt", "expiresAt", "error.code", DismissedAt,
+	RetriedAfter, "eventSequence", "eventLegacy")
 
-// withNow is the field of a projection that returns the database's clock.
-var withNow = is("now", "$$NOW")
-
-// DecodeNow reads the database's clock from a document of a query that has asked for it.
-func DecodeNow(found bson.D) bson.DateTime {
-	now, _ := document.Get(found, withNow.Key).(bson.DateTime)
-	return now
-}
-
-// EventsOfFinished finds the current stamps of the deliveries' events.
-func (c *Commands) EventsOfFinished(deliveries []Delivery, asOf bson.Timestamp) store.Command {
+// EventsOfFinished finds the current positions of the deliveries' events.
+func (c *Commands) EventsOfFinished(deliveries []Delivery) store.Command {
 	return store.Command{
-		Point: protocol.RetentionEvents, Kind: store.Find, Collection: c.Events, After: asOf,
+		Point: protocol.RetentionEvents, Kind: store.Find, Collection: c.Events, Hint: indexID,
 		Filter:     bson.D{among("_id", deliveries, func(d Delivery) string { return d.EventID })},
-		Projection: Ascending("sequence", "unsettled"),
+		Projection: Ascending("sequence", "createdAt", "unsettled"),
 	}
 }
 
-// DeleteAttempts deletes the ended attempts of deliveries that have the same RetriedAfter.
+// MayForget reports whether a delivery that is past its retention can go without its event running
+// again. event is nil if that is deleted. Two conditions must hold at the time now:
+//
+//  1. No scan finds the event again. It is gone, or it is unmarked and the cursor has passed its
+//     latest stamp. That includes the cursor at which a successor starts, since a takeover knows
+//     by the deliveries which of the later events are finished.
+//  2. The deadlines of the fast path and of the audit are over, which create deliveries whatever
+//     the cursor says.
+//
+// Only a Publish that lasts longer than the retention can undo that, by a new stamp.
+func (s Subscription) MayForget(d Delivery, event *Event, now bson.DateTime) bool {
+	deadline := FastPathDeadline(d.OrderKey)
+	if event != nil {
+		deadline = FastPathDeadline(event.Sequence)
+	}
+	if s.Policy.Audits() && !d.Legacy {
+		deadline = max(deadline, s.Policy.AuditDeadline(d.OrderKey))
+	}
+	if event == nil || deadline > now {
+		return deadline <= now
+	}
+	at := event.Position()
+	if next := s.Successor; next.Group != "" {
+		s.Cursor, s.LegacyCursor = next.Cursor, next.LegacyCursor
+	}
+	return !event.Marked && s.cursorOver(at).Passed(at)
+}
+
+// DeleteAttempts deletes the attempts of deliveries that have the same RetriedAfter. If an operator
+// retries one of them before the command arrives, its attempts have a higher one.
 func (c *Commands) DeleteAttempts(alike []Delivery) store.Command {
 	return store.Command{
-		Point: protocol.RetentionAttempts, Kind: store.Delete, Collection: c.History, Multi: true,
-		Filter: bson.D{among("deliveryId", alike, deliveryID), hasEnded, NotRetriedSince(alike[0].RetriedAfter + 1)},
+		Point: protocol.RetentionAttempts, Kind: store.Delete, Collection: c.History, Multi: true, Hint: IndexAttempts,
+		Filter: bson.D{among("deliveryId", alike, deliveryID), NotRetriedSince(alike[0].RetriedAfter + 1)},
 	}
 }
 
-// DeleteDeliveries must follow DeleteAttempts, because attempts are found by their deliveries.
+// DeleteDeliveries has the same fence. It must follow DeleteAttempts, because attempts are found by
+// their deliveries.
 func (c *Commands) DeleteDeliveries(alike []Delivery) store.Command {
 	return store.Command{
-		Point: protocol.RetentionDelivery, Kind: store.Delete, Collection: c.Deliveries, Multi: true,
-		Filter: bson.D{among("_id", alike, deliveryID), is("expiresAt", absent), NotRetriedSince(alike[0].RetriedAfter + 1)},
-	}
-}
-
-// reviewAtField is when a collector is next to look for old history of the subscription.
-const reviewAtField = "historyReviewAt"
-
-// isDueForReview matches subscriptions that store a retention, from a review interval after their
-// creation. So it leaves alone those that only Pulse serves. now is an estimate of the database's
-// clock.
-func isDueForReview(now bson.DateTime) bson.D {
-	positive := bson.D{is("$gt", int64(0))}
-	return bson.D{
-		is("$or", bson.A{bson.D{is("historyRetentionMs", positive)}, bson.D{is(replicaRetentionField, positive)}}),
-		is("createdAt", bson.D{is("$lte", After(now, -protocol.HistoryReview))}), reached(reviewAtField),
-	}
-}
-
-// TakeReview sets the next review of a subscription's history, unless another process has just done
-// so, and returns the subscription.
-func (c *Commands) TakeReview(subscription string) store.Command {
-	return store.Command{
-		Point: protocol.RetentionReview, Kind: store.FindAndModify, Collection: c.Subscriptions,
-		Filter:   bson.D{is("_id", subscription), reached(reviewAtField)},
-		Pipeline: setStage(is(reviewAtField, nowPlus(protocol.HistoryReview))),
-	}
-}
-
-// ExpireLeftover gives a TTL to the ended attempts of a delivery, one of which has ended after it.
-// The delivery may be gone before retention finds that one.
-func (c *Commands) ExpireLeftover(delivery Delivery, at bson.DateTime) store.Command {
-	return store.Command{
-		Point: protocol.RetentionAttempts, Kind: store.Update, Collection: c.History, Multi: true,
-		Filter: bson.D{is("deliveryId", delivery.ID), hasEnded, NotRetriedSince(delivery.RetriedAfter + 1)},
-		Update: set(is("expiresAt", at)),
+		Point: protocol.RetentionDelivery, Kind: store.Delete, Collection: c.Deliveries, Multi: true, Hint: indexID,
+		Filter: bson.D{among("_id", alike, deliveryID), NotRetriedSince(alike[0].RetriedAfter + 1)},
 	}
 }
 
 // Never is the expiry of a failed delivery. It is a date because a replica of Pulse gives an expiry
-// to an ended delivery that has none, and one with ExpireUnfinished deletes it.
+// to an ended delivery that has none.
 const Never bson.DateTime = protocol.Never
 
 // DismissedAt is the field in which an operator gives up on a failed delivery. It is part of the
@@ -114,7 +113,15 @@ var IsNotGivenUp = bson.D{is("error.code", bson.D{is("$ne", CodeSkipped)}), is(D
 // IsFailed matches the deliveries for which Delivery.Failed holds.
 var IsFailed = append(bson.D{is("status", Error)}, IsNotGivenUp...)
 
-// KeepFailedAttempts removes the expiry that the attempts of failed deliveries share with them.
+// ExpiringFailures finds failed deliveries with a TTL, which Pulse and earlier releases write.
+func (c *Commands) ExpiringFailures(topic string, limit int) store.Command {
+	return store.Command{
+		Point: protocol.CollectExpiring, Kind: store.Find, Collection: c.Deliveries, Hint: IndexEnded,
+		Filter: append(bson.D{c.ofGroup, is("topic", topic), hasTTL}, IsFailed...), Projection: retentionFields, Limit: int64(limit),
+	}
+}
+
+// KeepFailedAttempts removes the TTL that the attempts of failed deliveries share with them.
 func (c *Commands) KeepFailedAttempts(failed []Delivery) store.Command {
 	keep := func(d Delivery) store.Statement {
 		return store.Statement{
@@ -127,8 +134,8 @@ func (c *Commands) KeepFailedAttempts(failed []Delivery) store.Command {
 	}
 }
 
-// KeepFailures protects deliveries that have failed in a replica which does not keep
-// them. It must follow KeepFailedAttempts, because the collector finds only the deliveries.
+// KeepFailures gives failed deliveries the expiry Never. It must follow KeepFailedAttempts, because
+// the collector finds only the deliveries.
 func (c *Commands) KeepFailures(failed []Delivery) store.Command {
 	return store.Command{
 		Point: protocol.RetentionDelivery, Kind: store.Update, Collection: c.Deliveries, Multi: true, Hint: indexID,

@@ -71,8 +71,9 @@ func (f *feed) page(branches bson.A, fields bson.D, limit int) []bson.D {
 }
 
 var (
-	eventMetadata = Ascending("topic", "sequence", "firstSequence", "createdAt", "unsettled", "delayedAt", "delayMs")
-	wholeEvent    = slices.Concat(eventMetadata, Ascending("data", "encoding", "codecs", "registry", "uncoded", "headers"))
+	eventMetadata = Ascending("topic", "sequence", "firstSequence", "createdAt", "unsettled", "delayedAt", "delayMs",
+		keptUntilField, "expiresAt", "expireUnfinished", OrderingKey)
+	wholeEvent = slices.Concat(eventMetadata, Ascending("data", "encoding", "codecs", "registry", "uncoded", "headers"))
 )
 
 // Scan is a query for the new events of several topics, in one kind of feed.
@@ -148,28 +149,29 @@ func (c *Commands) ScanEachTopic(legacy bool, topics []TopicScan, limit int) sto
 }
 
 // Poll is the only query of an idle process. It joins PendingDeliveries, ScanEvents, and the
-// group's paused subscriptions.
+// group's subscriptions that are paused or have a gap to report.
 func (c *Commands) Poll(pending PendingPage, s Scan) store.Command {
 	return store.Command{
 		Point: protocol.ReconcileScan, Kind: store.Aggregate, Collection: c.Deliveries,
 		Pipeline: []bson.D{
 			match(c.pendingFilter(pending)...), {is("$sort", byEventID)}, {is("$limit", int64(pending.Limit))},
 			union(c.Events, feedOf(s.Legacy).page(s.branches(), s.fields(), s.Limit)...),
-			union(c.Subscriptions, match(c.ofGroup, is(Paused, true))),
+			union(c.Subscriptions, match(c.ofGroup, is("$or", bson.A{bson.D{is(Paused, true)}, hasUnreportedGap}))),
 		},
 	}
 }
 
 // DecodePoll splits the result of Poll.
-func (s Scan) DecodePoll(found []bson.D) (pending []Delivery, events []Event, pausedTopics []string) {
-	for len(found) > 0 && document.Has(found[len(found)-1], Paused) {
-		pausedTopics, found = append(pausedTopics, document.Text(found[len(found)-1], "topic")), found[:len(found)-1]
+func (s Scan) DecodePoll(found []bson.D) (pending []Delivery, events []Event, subscriptions []Subscription) {
+	for len(found) > 0 && document.Has(found[len(found)-1], "offsetReset") {
+		subscriptions = append(subscriptions, DecodeSubscription(found[len(found)-1]))
+		found = found[:len(found)-1]
 	}
 	deliveries := 0
 	for deliveries < len(found) && document.Has(found[deliveries], "eventId") {
 		deliveries++
 	}
-	return DecodeDeliveries(found[:deliveries]), s.Decode(found[deliveries:]), pausedTopics
+	return DecodeDeliveries(found[:deliveries]), s.Decode(found[deliveries:]), subscriptions
 }
 
 // EventPositions lists the event positions that follow after, up to the stamp of upTo. It reads
@@ -235,6 +237,16 @@ func (c *Commands) newestEvents(f *feed, topic string, bounds bson.D, limit int)
 		Point: protocol.SubscriptionLatest, Kind: store.Find, Collection: c.Events,
 		Filter:     slices.Concat(f.only, bson.D{is("topic", topic), is(f.field, bounds)}),
 		Projection: Ascending(f.field), Sort: bson.D{is(f.field, int32(-1)), is("_id", int32(-1))}, Limit: int64(limit),
+	}
+}
+
+// CountEventsUpTo counts a topic's stamped events up to a stamp, as the field "n".
+func (c *Commands) CountEventsUpTo(topic string, upTo bson.Timestamp, limit int) store.Command {
+	return store.Command{
+		Point: protocol.SubscriptionLatest, Kind: store.Aggregate, Collection: c.Events,
+		Pipeline: []bson.D{
+			match(is("topic", topic), is("sequence", bson.D{is("$lte", upTo)})), {is("$limit", int64(limit))}, {is("$count", "n")},
+		},
 	}
 }
 

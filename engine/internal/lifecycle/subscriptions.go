@@ -28,7 +28,7 @@ func (c *Commands) insertSubscription(topic string, s Subscription, now bson.Dat
 	fields := slices.Concat(
 		bson.D{
 			is("_id", s.ID), c.ofGroup, is("topic", topic),
-			is("ordered", s.Policy.Ordered), is("offsetReset", s.Policy.OffsetReset), is("delivery", s.Policy.Delivery),
+			is("ordered", s.Policy.Ordered), is("offsetReset", s.Policy.OffsetReset), is("delivery", s.Policy.storedDelivery()),
 		},
 		s.Policy.versionedFields(),
 		bson.D{is("createdAt", now), is("updatedAt", now)},
@@ -36,6 +36,7 @@ func (c *Commands) insertSubscription(topic string, s Subscription, now bson.Dat
 		skippedField(s.Skipped),
 		s.DueDates.field(),
 		predecessorsField(s.Predecessors),
+		s.Replica.fields(),
 	)
 	if s.PollInterval > 0 {
 		fields = append(fields, is(PollIntervalField, s.PollInterval.Milliseconds()))
@@ -128,42 +129,4 @@ func (c *Commands) ReleaseLease(l *TopicLease, subscription, token string) store
 		Point: l.release, Kind: store.Update, Collection: c.Subscriptions,
 		Filter: l.heldBy(subscription, token), Update: bson.D{unset(l.fields()...)},
 	}
-}
-
-// RecordScan stores that the group has seen all events up to a scan that began age ago, and returns
-// the subscription. expiring says that the topic has events with a TTL. If it has lately had such
-// events, and the previous record is older than their retention, it also stores a Gap with the
-// token.
-func (c *Commands) RecordScan(subscription, token string, age, retention time.Duration, expiring bool) store.Command {
-	ago := func(d time.Duration) bson.D { return bson.D{is("$subtract", bson.A{"$$NOW", d.Milliseconds()})} }
-	var expiringAt any = "$expiringAt"
-	if expiring {
-		expiringAt = "$$NOW"
-	}
-	missed := bson.D{is("$and", bson.A{
-		bson.D{is("$gt", bson.A{"$discoveredAt", nil})},
-		bson.D{is("$lt", bson.A{"$discoveredAt", ago(retention)})},
-		bson.D{is("$lt", bson.A{"$discoveredAt", bson.D{is("$add", bson.A{expiringAt, retention.Milliseconds()})}})},
-	})}
-	gap := bson.D{is("from", "$discoveredAt"), is("until", ago(retention)), is("foundBy", token)}
-	return store.Command{
-		Point: protocol.DiscoveryMark, Kind: store.FindAndModify, Collection: c.Subscriptions,
-		Filter: bson.D{is("_id", subscription)},
-		Pipeline: setStage(extended("discoveredAt", ago(age)), is("expiringAt", expiringAt),
-			is("eventRetentionMs", retention.Milliseconds()), is("undiscovered", bson.D{is("$cond", bson.A{missed, gap, "$undiscovered"})})),
-	}
-}
-
-// Gap is a period whose events may have expired before the group scanned for them.
-type Gap struct {
-	From, Until time.Time
-	FoundBy     string // the token of RecordScan
-}
-
-// DecodeGap reads the last gap from a subscription.
-func DecodeGap(subscription bson.D) Gap {
-	gap, _ := document.Get(subscription, "undiscovered").(bson.D)
-	from, _ := document.Get(gap, "from").(bson.DateTime)
-	until, _ := document.Get(gap, "until").(bson.DateTime)
-	return Gap{from.Time(), until.Time(), document.Text(gap, "foundBy")}
 }

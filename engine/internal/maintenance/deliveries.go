@@ -5,10 +5,37 @@ import (
 	"errors"
 	"log/slog"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
+
+// CreateFirstAttempts creates attempt 1 of new deliveries, and wakes the workers when these are due.
+func (m *Maintenance) CreateFirstAttempts(ctx context.Context, topic *subscription.Topic, deliveries []lifecycle.Delivery,
+	now bson.DateTime) error {
+	if len(deliveries) == 0 {
+		return nil
+	}
+	ids := lifecycle.Map(deliveries, func(lifecycle.Delivery) string { return m.Host.NewID() })
+	reply, err := m.Run(ctx, m.Commands.CreateFirstAttempts(ids, deliveries, now))
+	due := int(reply.Inserted)
+	for _, delivery := range deliveries {
+		if delivery.NotBefore > now {
+			due--
+			m.pollerHints.RetryDueIn(delivery.NotBefore.Time().Sub(now.Time()), topic)
+		}
+	}
+	m.workerHints.Claimable(topic, due)
+	if err == nil || store.IsDuplicateKey(err) { // reconciliation was faster
+		return nil
+	}
+	m.QueueRepair(lifecycle.DeliveryIDs(deliveries)...)
+	return err
+}
 
 // AfterSuccess ends the delivery of a successful attempt, unless it has ended.
 func (m *Maintenance) AfterSuccess(ctx context.Context, attempt lifecycle.Attempt) (changed bool, err error) {
@@ -30,7 +57,7 @@ func (m *Maintenance) AfterFailure(ctx context.Context, delivery lifecycle.Deliv
 	}
 	delay, retry := topic.Policy.RetryAfter(failed)
 	if !retry {
-		changed, err = m.endDelivery(ctx, m.Commands.FailDelivery(failed, !m.ExpireUnfinished))
+		changed, err = m.endDelivery(ctx, m.Commands.FailDelivery(failed))
 		if changed || errors.Is(err, store.ErrUnknownOutcome) { // a duplicate is better than none
 			m.logFailure(slog.LevelError, "fencepost: delivery failed permanently", failed)
 		}
@@ -70,7 +97,8 @@ func (m *Maintenance) endDelivery(ctx context.Context, command store.Command) (c
 	delivery := lifecycle.DecodeDelivery(reply.Document)
 	m.Telemetry.DeliveryEnded(ctx, delivery.Topic, delivery.Status)
 	m.DeliveryEnded(delivery)
-	return true, nil
+	_, err = m.Promote(ctx, []lifecycle.Delivery{delivery})
+	return true, err
 }
 
 // DeliveryEnded wakes an ordered topic, whose next delivery can now run.

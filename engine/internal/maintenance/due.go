@@ -28,11 +28,8 @@ func (m *Maintenance) wakeDue(ctx context.Context, found findings) error {
 	reply, err := m.Run(ctx, m.Commands.NextAttempts(ordered, unordered))
 	idle := lifecycle.DecodeIdleTopics(reply.Documents)
 	for _, topic := range topics {
-		switch head, isIdle := idle[topic.Name]; {
-		case !isIdle: // also after an error
+		if !idle[topic.Name] { // also after an error
 			m.workerHints.Wake(topic)
-		case head != "":
-			topic.Timers.NoteHead(head, m.Now())
 		}
 	}
 	return err

@@ -6,9 +6,7 @@
 //	recent.go      finds those first, if many deliveries wait
 //	due.go         wakes the workers for the topics in which an attempt is due
 //	reap.go        ends attempts whose lease has expired, and leftover attempts
-//	retention.go   deletes finished deliveries
-//	collector.go   deletes finished events, and protects unfinished work from a TTL
-//	review.go      deletes the finished deliveries of groups that have no replica
+//	keys.go        gives the head of each ordering key its attempt
 //
 // Any replica may do any of it. All writes are idempotent or fenced, so replicas converge.
 package maintenance
@@ -28,9 +26,6 @@ import (
 // Maintenance is the package's entry point for the poller and the workers.
 type Maintenance struct {
 	*process.Process
-	Retention *Retention
-	Collector *Collector
-
 	topics      *subscription.Registry
 	workerHints *wakeup.Workers
 	pollerHints *wakeup.Poller
@@ -45,9 +40,7 @@ type Maintenance struct {
 // New returns the maintenance of the registry's topics.
 func New(topics *subscription.Registry, workers *wakeup.Workers, poller *wakeup.Poller) *Maintenance {
 	return &Maintenance{
-		Process: topics.Process, Retention: &Retention{Process: topics.Process, commands: topics.Commands, topics: topics},
-		Collector: &Collector{Process: topics.Process, topics: topics},
-		topics:    topics, workerHints: workers, pollerHints: poller,
+		Process: topics.Process, topics: topics, workerHints: workers, pollerHints: poller,
 	}
 }
 
@@ -72,6 +65,10 @@ func (m *Maintenance) reconcile(ctx context.Context, pending []lifecycle.Deliver
 	}
 	found, err := m.repairPages(ctx, pending)
 	m.Report(err)
+
+	ofKeys, keysErr := m.repairKeys(ctx)
+	m.Report(keysErr)
+	found = found.merge(ofKeys)
 
 	// The scan of a backlog spans many passes. A crash of just now should not wait for its end.
 	found.partial = found.partial || resumed
@@ -107,10 +104,8 @@ func (m *Maintenance) reap(ctx context.Context, found findings) (more bool) {
 	return reaped
 }
 
-// sweep does what is not urgent: it deletes old history, and every few lock timeouts it ends
-// leftover attempts.
+// sweep ends leftover attempts every few lock timeouts, since that is not urgent.
 func (m *Maintenance) sweep(ctx context.Context) {
-	m.Retention.poll()
 	if now := m.Now(); now >= m.nextSweep {
 		m.nextSweep = now + protocol.SweepLeases*m.LockTimeout
 		m.Report(m.sweepLeftovers(ctx))

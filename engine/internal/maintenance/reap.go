@@ -7,15 +7,28 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
 // reapExpired reaps up to a batch of attempts. A crash can leave hundreds of expired leases.
 func (m *Maintenance) reapExpired(ctx context.Context) (reaped bool, err error) {
-	for count := 0; m.Sizes.HasRoom(sizes.ReapBatch, m.ReconcileBatch, count); count++ {
-		more, err := m.reapOne(ctx)
-		reaped = reaped || more
-		if err != nil || !more {
+	limit := m.Sizes.Of(sizes.ReapBatch, m.ReconcileBatch)
+	reply, err := m.Run(ctx, m.Commands.ExpiredAttempts(m.topics.Filter, limit))
+	if len(reply.Documents) == 0 {
+		return false, err
+	}
+	m.Sizes.CrossedIf(sizes.ReapBatch, len(reply.Documents) == limit)
+	expired := lifecycle.DecodeAttempts(reply.Documents)
+	reply, err = m.Run(ctx, m.Commands.DeliveriesOf(protocol.ReapDelivery, expired, reply.Time))
+	if err != nil {
+		return false, err
+	}
+	deliveries := lifecycle.DecodeJoined(reply.Documents).Deliveries
+	for _, attempt := range expired {
+		ended, err := m.reapOne(ctx, attempt, deliveries[attempt.DeliveryID])
+		reaped = reaped || ended
+		if err != nil {
 			return reaped, err
 		}
 	}
@@ -23,23 +36,17 @@ func (m *Maintenance) reapExpired(ctx context.Context) (reaped bool, err error) 
 }
 
 // reapOne fails one attempt whose lease has expired, then creates its retry or ends its delivery.
-func (m *Maintenance) reapOne(ctx context.Context) (reaped bool, err error) {
-	reply, err := m.Run(ctx, m.Commands.Reap(m.topics.Filter))
+func (m *Maintenance) reapOne(ctx context.Context, attempt lifecycle.Attempt, delivery lifecycle.Delivery) (reaped bool, err error) {
+	if delivery.Status != lifecycle.Pending {
+		return m.endLeftover(ctx, attempt, delivery)
+	}
+	reply, err := m.Run(ctx, m.Commands.Reap(attempt))
 	if reply.Document == nil {
 		return false, err
 	}
 	lost := lifecycle.DecodeAttempt(reply.Document)
 	m.Telemetry.Reaped(ctx, lost.Topic)
 	m.Telemetry.AttemptEnded(ctx, lost)
-	found, err := m.FindOne(ctx, m.Commands.DeliveryOfReaped(lost))
-	if err != nil {
-		m.QueueRepair(lost.DeliveryID)
-		return true, err
-	}
-	delivery := lifecycle.DecodeDelivery(found)
-	if delivery.Status != lifecycle.Pending {
-		return true, m.Retention.ExpireLeftover(ctx, lost, delivery)
-	}
 	_, err = m.AfterFailure(ctx, delivery, lost)
 	return true, err
 }
@@ -64,23 +71,22 @@ func (m *Maintenance) sweepLeftovers(ctx context.Context) error {
 	if len(overdue) == limit {
 		m.sweptTo = overdue[len(overdue)-1].ID
 	}
-	reply, err = m.Run(ctx, m.Commands.DeliveriesOfOverdue(overdue))
+	reply, err = m.Run(ctx, m.Commands.DeliveriesOf(protocol.LeftoverDeliveries, overdue, reply.Time))
 	if err != nil {
 		return err
 	}
 	deliveries := lifecycle.DecodeJoined(reply.Documents).Deliveries
 	for _, attempt := range overdue {
 		if delivery := deliveries[attempt.DeliveryID]; delivery.Status != lifecycle.Pending {
-			err = errors.Join(err, m.endLeftover(ctx, attempt, delivery))
+			_, endErr := m.endLeftover(ctx, attempt, delivery)
+			err = errors.Join(err, endErr)
 		}
 	}
 	return err
 }
 
-func (m *Maintenance) endLeftover(ctx context.Context, attempt lifecycle.Attempt, delivery lifecycle.Delivery) error {
-	reply, err := m.Run(ctx, m.Commands.EndLeftover(attempt, delivery))
-	if reply.Document == nil {
-		return err
-	}
-	return m.Retention.ExpireLeftover(ctx, lifecycle.DecodeAttempt(reply.Document), delivery)
+func (m *Maintenance) endLeftover(ctx context.Context, attempt lifecycle.Attempt, delivery lifecycle.Delivery) (ended bool, err error) {
+	why := lifecycle.LeftoverFailure(delivery, m.topics.Find(attempt.Topic).HistoryRetention())
+	reply, err := m.Run(ctx, m.Commands.EndLeftover(attempt, why))
+	return reply.Document != nil, err
 }

@@ -3,6 +3,7 @@ package maintenance
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
@@ -21,7 +22,8 @@ func (m *Maintenance) repairRecent(ctx context.Context) (found findings, err err
 	var changes []lifecycle.Attempt // or deliveries, which have no DeliveryID
 	topics := lifecycle.Map(m.topics.Subscribed(), func(topic *subscription.Topic) string { return topic.Name })
 	limit := m.Sizes.Of(sizes.RecentChanges, recentPages*m.ReconcileBatch)
-	for _, query := range m.Commands.RecentChanges(topics, limit, m.Sizes) {
+	byKey := slices.ContainsFunc(m.topics.Subscribed(), func(topic *subscription.Topic) bool { return topic.Policy.ByKey })
+	for _, query := range m.Commands.RecentChanges(topics, byKey, limit, m.Sizes) {
 		reply, err := m.Run(ctx, query)
 		if err != nil {
 			return found, err
@@ -30,6 +32,7 @@ func (m *Maintenance) repairRecent(ctx context.Context) (found findings, err err
 		changes = append(changes, lifecycle.DecodeAttempts(reply.Documents)...)
 	}
 	var changed, overdue []string
+	var ofKeys []lifecycle.Delivery // one that has ended may have left its key without an attempt
 	checked := make(map[string]bool, len(changes))
 	for _, change := range changes {
 		done, seen := m.recent[change.ID]
@@ -37,6 +40,7 @@ func (m *Maintenance) repairRecent(ctx context.Context) (found findings, err err
 		checked[change.ID] = seen || change.Status != lifecycle.Success
 		if checked[change.ID] && !done {
 			changed = append(changed, cmp.Or(change.DeliveryID, change.ID))
+			ofKeys = append(ofKeys, lifecycle.Delivery{Topic: change.Topic, Key: change.Key})
 		}
 		if seen && !done {
 			overdue = append(overdue, change.DeliveryID)
@@ -46,6 +50,9 @@ func (m *Maintenance) repairRecent(ctx context.Context) (found findings, err err
 		defer func(before []string) { m.round.graceOver = before }(m.round.graceOver)
 		m.round.graceOver = overdue
 		found, err = m.repairAmong(ctx, changed)
+	}
+	if err == nil {
+		_, err = m.Promote(ctx, ofKeys)
 	}
 	if err == nil {
 		m.recent = checked

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
@@ -74,7 +77,7 @@ func (r *round) advance(page []lifecycle.Delivery, limit int, newID func() strin
 
 // NextPage selects the pending deliveries that the next Pass needs.
 func (m *Maintenance) NextPage() lifecycle.PendingPage {
-	return lifecycle.PendingPage{Topics: m.topics.Filter, After: m.round.after, Limit: m.pageSize()}
+	return lifecycle.PendingPage{Topics: m.topics.Unkeyed, After: m.round.after, Limit: m.pageSize()}
 }
 
 func (m *Maintenance) pageSize() int { return m.Sizes.Of(sizes.ReconcilePage, m.ReconcileBatch) }
@@ -155,10 +158,10 @@ func (m *Maintenance) repairAmong(ctx context.Context, ids []string) (findings, 
 // a process that found the lease taken and left the topic to this one.
 func (m *Maintenance) RepairHead(ctx context.Context, topic *subscription.Topic, head lifecycle.Delivery) error {
 	now := m.Now()
-	topic.Timers.NoteHead(head.ID, now)
-	if now < topic.Timers.RepairHead {
+	if topic.Timers.LastHead == head.ID && now < topic.Timers.RepairHead {
 		return nil
 	}
+	topic.Timers.LastHead = head.ID
 	topic.Timers.RepairHead = now + m.PollInterval
 	found, err := m.repairAll(ctx, []lifecycle.Delivery{head})
 	if found.ready {
@@ -186,6 +189,7 @@ func (m *Maintenance) repairAll(ctx context.Context, pending []lifecycle.Deliver
 			}
 		}
 	}
+	err = m.redate(ctx, reply.Documents)
 	var unattempted []lifecycle.Delivery
 	for _, delivery := range pending {
 		if len(attempts[delivery.ID]) == 0 && !delivery.AwaitsRetry(nil) {
@@ -195,14 +199,35 @@ func (m *Maintenance) repairAll(ctx context.Context, pending []lifecycle.Deliver
 		repaired, repairErr := m.repair(ctx, delivery, attempts[delivery.ID])
 		found.repaired, err = found.repaired || repaired, errors.Join(err, repairErr)
 	}
-	repaired, repairErr := m.createFirstAttempts(ctx, unattempted)
-	found.repaired = found.repaired || repaired
-	return found, errors.Join(err, repairErr)
+	promoted, promoteErr := m.Promote(ctx, unattempted)
+	repaired, repairErr := m.repairFirstAttempts(ctx, slices.DeleteFunc(unattempted, func(d lifecycle.Delivery) bool { return d.Key.Ordered }))
+	found.repaired = found.repaired || repaired || (promoted && promoteErr == nil)
+	return found, errors.Join(err, promoteErr, repairErr)
 }
 
-// createFirstAttempts sends one command for each topic. A takeover leaves all that it inherits
+// redate makes attempts due again that the database's clock has stepped back from. found is the
+// result of LastAttempts.
+func (m *Maintenance) redate(ctx context.Context, found []bson.D) error {
+	var topics []string
+	for _, stored := range found {
+		attempt, now := lifecycle.DecodeAttempt(stored), lifecycle.DecodeNow(stored)
+		if !attempt.IsMisdated(lifecycle.After(now, maxRouterSkew)) || slices.Contains(topics, attempt.Topic) {
+			continue
+		}
+		topics = append(topics, attempt.Topic)
+		if _, err := m.Run(ctx, m.Commands.Redate(attempt.Topic, now)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// maxRouterSkew is how far the clocks of a cluster may differ. Attempts just wait that out.
+const maxRouterSkew = time.Second
+
+// repairFirstAttempts sends one command for each topic. A takeover leaves all that it inherits
 // without an attempt, and discovery waits for this pass.
-func (m *Maintenance) createFirstAttempts(ctx context.Context, deliveries []lifecycle.Delivery) (created bool, err error) {
+func (m *Maintenance) repairFirstAttempts(ctx context.Context, deliveries []lifecycle.Delivery) (created bool, err error) {
 	if len(deliveries) == 0 {
 		return false, nil
 	}
@@ -265,7 +290,7 @@ func (m *Maintenance) leaveToWorker(delivery lifecycle.Delivery) bool {
 // completeOperatorRetry finishes a retry whose operator may have died.
 func (m *Maintenance) completeOperatorRetry(ctx context.Context, d lifecycle.Delivery) (created bool, err error) {
 	retry := lifecycle.Retry{
-		Delivery: d.ID, Event: d.EventID, Group: m.Group, Topic: d.Topic, After: d.RetriedAfter, At: d.UpdatedAt,
+		Delivery: d.ID, Event: d.EventID, Group: m.Group, Topic: d.Topic, After: d.RetriedAfter, At: d.UpdatedAt, Key: d.Key,
 	}
 	if _, err := m.Run(ctx, retry.KeepAttempts(m.Commands.History)); err != nil {
 		return false, err

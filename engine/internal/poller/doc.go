@@ -16,12 +16,12 @@
 // policy, and less than half of that policy's retention behind cluster time. Such an event has
 // never had a delivery:
 //
-//  1. A replica deletes a delivery only once it knows that the cursor has passed the event, and it
-//     reads the policy with the cursor. The policy was stored before the event's first stamp, so no
-//     earlier retention applies, even in a replica that was configured with one.
+//  1. The collector deletes the delivery of a stored event only once the cursor has passed that, and
+//     it reads the policy with the cursor. The policy was stored before the event's first stamp, so
+//     no earlier retention applies.
 //  2. Under this policy, no delivery goes before the first stamp plus half of the retention,
 //     whatever the clock that has dated its end. See lifecycle.Policy.AuditDeadline.
-//  3. The replica has read a cluster time after that deadline. So has a TTL index, whose deletion
+//  3. The collector has read a cluster time after that deadline. So has a TTL index, whose deletion
 //     raises cluster time to its clock. Cluster time never goes back, so while it is before the
 //     deadline, nothing was deleted.
 //  4. The audit finds the delivery missing, and only then reads the policy and cluster time. So no

@@ -29,6 +29,12 @@ func (p *port) Start(events []lifecycle.Event) (int, bool, error) {
 	if slices.ContainsFunc(events, p.topic.DueDates.Has) { // it would start them at once
 		return 0, false, nil
 	}
+	needsKeeping := func(event lifecycle.Event) bool {
+		return event.MayGoBy(lifecycle.KeptFor(lifecycle.FastPathDeadline(event.Sequence)))
+	}
+	if slices.ContainsFunc(events, needsKeeping) {
+		return 0, false, nil
+	}
 	created, err := p.createInSlots(events)
 	offerErr := p.offer(events, created)
 	if errors.Is(err, errTooLate) {
@@ -59,5 +65,5 @@ func (p *port) offer(events []lifecycle.Event, created []lifecycle.Delivery) err
 	p.workerHints.FreeSlots(p.topic, len(created)-offered)
 	// Cluster time may be far ahead of real time.
 	now := min(bson.DateTime(events[0].Sequence.T)*1000, bson.NewDateTimeFromTime(p.Host.Now()))
-	return p.createFirstAttempts(p.topic, created[offered:], now)
+	return p.maintenance.CreateFirstAttempts(p.Context, p.topic, created[offered:], now)
 }

@@ -66,11 +66,7 @@ func (p *port) Delivered(events []lifecycle.Event) (map[string]bool, error) {
 	if p.noticeDelay == 0 {
 		return nil, nil
 	}
-	return p.withAttempts(eventIDs(events))
-}
-
-func eventIDs(events []lifecycle.Event) []string {
-	return lifecycle.Map(events, func(event lifecycle.Event) string { return event.ID })
+	return p.withAttempts(lifecycle.EventIDs(events))
 }
 
 func (p *port) Acquire() (*discovery.Lease, error) {
@@ -104,7 +100,6 @@ func (p *port) backOff() error {
 	} else {
 		p.hints.ScanAt = p.Now() + maxNoticeDelay
 	}
-	p.topic.Timers.RecordScan = max(p.topic.Timers.RecordScan, p.Now()+p.PollInterval)
 	p.adaptNoticeDelay(false)
 	p.workerHints.Wake(p.topic)
 	return p.topics.RestoreIfDeleted(p.Context, p.topic)

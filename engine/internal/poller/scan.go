@@ -27,7 +27,7 @@ func (p *Poller) beginScan(topics []*subscription.Topic, legacy, fastPath bool) 
 	s := &scan{topics: topics, results: make([]discovery.Scan, len(topics)), fastPath: fastPath}
 	s.query = lifecycle.Scan{
 		Legacy: legacy, Topics: make([]lifecycle.TopicScan, len(topics)), Limit: p.topics.ScanPage(),
-		WithData: fastPath && slices.ContainsFunc(topics, func(topic *subscription.Topic) bool { return topic.Unordered }),
+		WithData: fastPath && slices.ContainsFunc(topics, func(topic *subscription.Topic) bool { return !topic.Stamped.Ordered }),
 	}
 	for i, topic := range topics {
 		feed := topic.Feed(legacy)
@@ -142,7 +142,4 @@ func (p *Poller) updateQuiet(topic *subscription.Topic, result discovery.Scan, p
 		return
 	}
 	topic.Scans.QuietUntil = result.Began + protocol.SweepLeases*p.LockTimeout
-	if p.EventRetention > 0 {
-		topic.Scans.QuietUntil = min(topic.Scans.QuietUntil, topic.Timers.RecordScan)
-	}
 }

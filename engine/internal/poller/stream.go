@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"time"
 
@@ -47,6 +48,10 @@ func (p *Poller) follow(ctx context.Context, resumeAfter bson.D) (token bson.D, 
 	var stream store.Stream
 	began := p.Now()
 	p.Host.GiveWay(func() { stream, err = p.Store.Watch(ctx, p.Commands.WatchEvents(p.PollInterval, resumeAfter)) })
+	if errors.Is(err, store.ErrTooManyStreams) {
+		p.noteNoStream(err)
+		return nil, nil
+	}
 	if err != nil {
 		if errors.Is(err, store.ErrUnknownOutcome) { // the server was not reached
 			token = resumeAfter
@@ -71,6 +76,15 @@ func (p *Poller) follow(ctx context.Context, resumeAfter bson.D) (token bson.D, 
 			p.notify(topic, event)
 			p.noteIfLate(event, change.Time)
 		}
+	}
+}
+
+// noteNoStream warns once. Listen goes on trying, since another engine may close its stream.
+func (p *Poller) noteNoStream(why error) {
+	if !p.lackedStream {
+		p.lackedStream = true
+		p.Log(slog.LevelWarn, "fencepost: only polling, so events wait for up to a PollInterval; raise the client's maxPoolSize",
+			slog.Any("reason", why))
 	}
 }
 

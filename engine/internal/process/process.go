@@ -75,6 +75,8 @@ type Process struct {
 	tasks                                int
 	taskEnded                            host.Signal
 
+	lastError      error
+	lastErrorAt    time.Duration
 	clock          serverClock
 	missingIndexes map[string]time.Duration // by name: until when the index is not hinted
 	spare          []*call

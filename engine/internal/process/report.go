@@ -19,10 +19,19 @@ func (p *Process) Report(err error) {
 	if err == nil || err == ErrReported {
 		return
 	}
+	p.lastError, p.lastErrorAt = err, p.Now()
 	p.Host.GiveWay(func() {
 		defer func() { host.Rethrow(recover()) }()
 		p.OnError(err)
 	})
+}
+
+// RecentError returns the last background error if it was reported within the given time, or nil.
+func (p *Process) RecentError(within time.Duration) error {
+	if p.Now()-p.lastErrorAt > within {
+		return nil
+	}
+	return p.lastError
 }
 
 // Supervise runs one iteration of a loop and reports its error. A panic becomes an error, so no

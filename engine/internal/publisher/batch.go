@@ -30,8 +30,11 @@ func (p *Publisher) PublishAll(ctx context.Context, topic string, messages []Mes
 		count := p.Sizes.Of(sizes.PublishBatch, batchLength(messages))
 		p.Sizes.CrossedIf(sizes.PublishBatch, len(ids) > 0)
 		stored, err := p.publishBatch(ctx, topic, messages[:count])
+		if err != nil && len(ids) > 0 {
+			return ids, afterStoring(err)
+		}
 		if err != nil {
-			return ids, err
+			return nil, err
 		}
 		ids, messages = append(ids, stored...), messages[count:]
 	}
@@ -77,7 +80,7 @@ func (p *Publisher) publishBatch(ctx context.Context, topic string, messages []M
 	visible, err := p.storeBatch(ctx, events)
 	// If the reply came quickly, no stamp can be late. Stamps have a resolution of one second.
 	if write := p.write(sent, visible); err == nil && len(unkeyed) > 0 && write.Took >= (discovery.Window-1)*time.Second {
-		err = p.restampLate(ctx, unkeyed, write)
+		err = afterStoring(p.restampLate(ctx, unkeyed, write))
 	}
 	if err != nil {
 		return nil, err
@@ -98,9 +101,9 @@ func (p *Publisher) storeBatch(ctx context.Context, events []lifecycle.NewEvent)
 	}
 	reply, err = p.Run(ctx, p.Commands.AwaitAllPublished(idsOf(events)))
 	if err == nil && int(reply.Matched) < len(events) {
-		err = explainMissing(duplicate)
+		return reply.Time, explainMissing(duplicate)
 	}
-	return reply.Time, err
+	return reply.Time, afterStoring(err)
 }
 
 // storeInTransaction leaves out keyed events that exist: a duplicate key would abort the caller's

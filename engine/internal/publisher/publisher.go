@@ -29,12 +29,13 @@ type Publisher struct {
 
 // Message is an encoded event that has no ID yet.
 type Message struct {
-	Data    bson.RawValue
-	Format  payload.Format
-	Headers map[string]string
-	Key     string
-	Delay   time.Duration
-	Size    int // of data, headers and topic, in bytes
+	Data        bson.RawValue
+	Format      payload.Format
+	Headers     map[string]string
+	Key         string
+	OrderingKey string
+	Delay       time.Duration
+	Size        int // of data, headers and topic, in bytes
 }
 
 // Publish stores one event, and returns its ID.
@@ -57,7 +58,7 @@ func (p *Publisher) Publish(ctx context.Context, topic string, message Message) 
 	sent := p.Now()
 	stamp, visible, err := p.storeOne(ctx, event)
 	if err == nil && !stamp.IsZero() && p.write(sent, visible).IsLate(stamp) {
-		err = p.restamp(ctx, event.ID, stamp)
+		err = afterStoring(p.restamp(ctx, event.ID, stamp))
 	}
 	if err != nil {
 		return "", err
@@ -76,12 +77,12 @@ func (p *Publisher) newEvent(topic string, message Message) lifecycle.NewEvent {
 	event := lifecycle.NewEvent{
 		ID: p.eventID(topic, message.Key), Topic: topic, Data: message.Data, Headers: message.Headers,
 		Encoding: string(message.Format.Encoding), Registry: message.Format.Registry, Uncoded: message.Format.Uncoded,
-		CreatedAt: bson.NewDateTimeFromTime(p.Host.Now()), Delay: message.Delay,
+		CreatedAt: bson.NewDateTimeFromTime(p.Host.Now()), Delay: message.Delay, OrderingKey: message.OrderingKey,
 	}
 	if p.EventRetention > 0 {
 		due := lifecycle.After(bson.NewDateTimeFromTime(p.ServerNow()), message.Delay)
 		event.KeptUntil = lifecycle.After(due, p.EventRetention)
-		event.Expires = p.ExpireUnfinished
+		event.MayExpire = p.ExpireUnfinished
 	}
 	return event
 }
@@ -114,6 +115,8 @@ func (p *Publisher) storeOne(ctx context.Context, event lifecycle.NewEvent) (sta
 		reply, err = p.Run(ctx, p.Commands.AwaitPublished(event.ID))
 		if err == nil && reply.Document == nil {
 			err = explainMissing(duplicate)
+		} else {
+			err = afterStoring(err)
 		}
 	}
 	return lifecycle.DecodeEvent(reply.Document).Sequence, reply.Time, err
@@ -125,13 +128,26 @@ var timeouts = [...]time.Duration{10 * time.Second, 30 * time.Second, 0}
 
 // send repeats an idempotent command while its outcome is unknown.
 func (p *Publisher) send(ctx context.Context, command store.Command) (reply store.Reply, err error) {
-	for _, command.Timeout = range timeouts {
+	for try, timeout := range timeouts {
+		command.Timeout = timeout
 		reply, err = p.Run(ctx, command)
+		if try > 0 && !store.IsDuplicateKey(err) && !errors.Is(err, store.ErrUnknownOutcome) {
+			return reply, afterStoring(err)
+		}
 		if !errors.Is(err, store.ErrUnknownOutcome) || ctx.Err() != nil {
 			break
 		}
 	}
 	return reply, err
+}
+
+// afterStoring marks the error of a command that follows a write which may have been applied. The
+// command itself may have been refused, but the caller must not take the publication for refused.
+func afterStoring(err error) error {
+	if err == nil || errors.Is(err, store.ErrUnknownOutcome) {
+		return err
+	}
+	return fmt.Errorf("%w, after a write with its %w", err, store.ErrUnknownOutcome)
 }
 
 // explainMissing returns the error for an event that was refused as a duplicate but is not stored.

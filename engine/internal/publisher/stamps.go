@@ -2,6 +2,7 @@ package publisher
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -22,7 +23,11 @@ func (p *Publisher) restamp(ctx context.Context, id string, stamp bson.Timestamp
 	for {
 		sent := p.Now()
 		reply, err := p.Run(ctx, p.Commands.Restamp(id, stamp))
-		if err != nil || reply.Document == nil {
+		if err != nil {
+			return err
+		}
+		if reply.Document == nil {
+			_, err := p.readStamps(ctx, []string{id}, reply.Time)
 			return err
 		}
 		stamp = lifecycle.DecodeEvent(reply.Document).Sequence
@@ -34,8 +39,8 @@ func (p *Publisher) restamp(ctx context.Context, id string, stamp bson.Timestamp
 
 // restampLate restamps the late events of a batch, which puts them behind the others.
 func (p *Publisher) restampLate(ctx context.Context, ids []string, write discovery.Write) error {
-	reply, err := p.Run(ctx, p.Commands.StampsInOrder(ids, write.Visible))
-	for _, event := range lifecycle.DecodeEvents(reply.Documents) {
+	events, err := p.readStamps(ctx, ids, write.Visible)
+	for _, event := range events {
 		if !write.IsLate(event.Sequence) {
 			break
 		}
@@ -44,6 +49,19 @@ func (p *Publisher) restampLate(ctx context.Context, ids []string, write discove
 		}
 	}
 	return err
+}
+
+// errDeleted is for an event that may have become visible behind a group's cursor, and so have been
+// taken for finished.
+var errDeleted = errors.New("fencepost: the publication has outlasted EventRetention, and its event is deleted")
+
+// readStamps returns the events that are stored, oldest first. It fails unless all are.
+func (p *Publisher) readStamps(ctx context.Context, ids []string, asOf bson.Timestamp) ([]lifecycle.Event, error) {
+	reply, err := p.Run(ctx, p.Commands.StampsInOrder(ids, asOf))
+	if err == nil && len(reply.Documents) < len(ids) {
+		err = errDeleted
+	}
+	return lifecycle.DecodeEvents(reply.Documents), err
 }
 
 // Stamper is the discovery.Stamper with which consumers confirm the stamps of marked events.

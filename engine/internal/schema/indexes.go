@@ -51,7 +51,7 @@ var (
 			Name: "fencepost_events_moved", Keys: keys("topic", "firstSequence", "sequence"),
 			Partial: bson.D{is("firstSequence", bson.D{is("$exists", true)})},
 		},
-		{Name: lifecycle.IndexKept, Keys: keys("keptUntil", "topic", "expiresAt")},
+		{Name: lifecycle.IndexRetention, Keys: keys("topic", "expiresAt", "keptUntil")},
 		{Name: "pulse_events_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}
 	subscriptionIndexes = []store.Index{
@@ -68,6 +68,10 @@ var (
 		{Name: "fencepost_deliveries_pending", Keys: keys("status", "consumerGroup", "eventId"), Partial: pendingOnly},
 		// Finds deliveries by when they have ended, and separates the failures that are kept.
 		{Name: lifecycle.IndexEnded, Keys: keys("consumerGroup", "topic", "status", "expiresAt", "updatedAt", "eventSequence")},
+		{
+			Name: lifecycle.IndexKeys, Keys: keys("consumerGroup", "topic", lifecycle.QueuedKey, "eventSequence", "eventId"),
+			Partial: bson.D{is(lifecycle.QueuedKey, bson.D{is("$exists", true)})},
+		},
 		{Name: "pulse_deliveries_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}
 	historyIndexes = []store.Index{
@@ -88,6 +92,10 @@ var (
 		{
 			Name: lifecycle.IndexRetries, Keys: keys("consumerGroup", "topic", "_id"),
 			Partial: slices.Concat(pendingOnly, lifecycle.IsLaterAttempt),
+		},
+		{ // finds the attempts that share an ordering key
+			Name: "fencepost_history_keys", Keys: keys("consumerGroup", "topic", lifecycle.OrderingKey),
+			Partial: bson.D{pendingOnly[0], is(lifecycle.OrderingKey, bson.D{is("$exists", true)})},
 		},
 		{Name: "pulse_history_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}

@@ -33,7 +33,7 @@ func (r *Registry) agree(ctx context.Context, topic string, request Request) (st
 		case err != nil:
 			return stored, err
 		case !stored.Policy.Compatible(wanted):
-			return stored, refuse("ordered and delivery can only change with another consumer group: see SubscribeOptions.Replaces")
+			return stored, refuse("the order and delivery can only change with another consumer group: see SubscribeOptions.Replaces")
 		case wanted.Version < stored.Policy.Version, stored.Policy.Matches(wanted):
 			return stored, nil
 		case stored.Policy.Matches(wanted.Unextended()) && stored.Policy.Extension == (lifecycle.Extension{}):
@@ -65,19 +65,26 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, request Reque
 		}
 		return own, err
 	}
-	created := lifecycle.Subscription{ID: r.Host.NewID(), Policy: wanted, PollInterval: r.PollInterval}
+	created := lifecycle.Subscription{ID: r.Host.NewID(), Policy: wanted, PollInterval: r.PollInterval, Replica: request.Replica}
 	now := bson.NewDateTimeFromTime(r.Host.Now())
+	omitted := 0
 	if replaces != "" {
 		if err := r.takeOver(ctx, topic, replaces, &created); err != nil {
 			return created, err
 		}
 	} else if wanted.OffsetReset != lifecycle.Earliest {
-		if err := r.start(ctx, topic, request.FirstGetsAll, &created); err != nil {
+		var err error
+		omitted, err = r.start(ctx, topic, request.DefaultStart, &created)
+		if err != nil {
 			return created, err
 		}
 	}
 	created.Audited = created.AuditStart(r.ClusterTime)
-	if _, err := r.Run(ctx, r.Commands.CreateSubscription(topic, created, now)); err != nil && !store.IsDuplicateKey(err) {
+	switch _, err := r.Run(ctx, r.Commands.CreateSubscription(topic, created, now)); {
+	case err == nil:
+		r.OnNewOptions()
+		r.logOmitted(topic, omitted, request.DefaultStart)
+	case !store.IsDuplicateKey(err):
 		return created, err
 	}
 	stored, err := r.FindOne(ctx, find)
@@ -87,21 +94,19 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, request Reque
 	return lifecycle.DecodeSubscription(stored), err
 }
 
-// recordReplica tells a later takeover how long this process may take to see its pause. The write
-// also shows a pause that came after the subscription was read. Under a policy without a retention,
-// it tells the collectors of other processes for how long this one keeps history.
-func (r *Registry) recordReplica(ctx context.Context, stored *lifecycle.Subscription, retention int64) error {
-	if stored.Policy.Retention != 0 || stored.ReplicaRetention == retention {
-		retention = 0
-	}
-	if retention == 0 && stored.PollInterval >= r.PollInterval.Truncate(time.Millisecond) {
+// recordReplica tells a later takeover how long this process may take to see its pause, and the
+// collector what it wants kept. The write also shows a pause that came after the subscription was
+// read.
+func (r *Registry) recordReplica(ctx context.Context, stored *lifecycle.Subscription, options lifecycle.ReplicaOptions) error {
+	if stored.Replica == options && stored.PollInterval >= r.PollInterval.Truncate(time.Millisecond) {
 		return nil
 	}
 	// Replicas that record nothing are assumed to have the default.
 	interval := max(r.PollInterval, cmp.Or(stored.PollInterval, lifecycle.DefaultPollInterval))
-	reply, err := r.Run(ctx, r.Commands.RecordReplica(stored.ID, interval, retention))
+	reply, err := r.Run(ctx, r.Commands.RecordReplica(stored.ID, interval, options))
 	if reply.Document != nil {
 		stored.Paused = lifecycle.DecodeSubscription(reply.Document).Paused
+		r.OnNewOptions()
 	}
 	return err
 }

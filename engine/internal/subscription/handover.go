@@ -34,6 +34,7 @@ type handover struct {
 	*Registry
 	topic, group string              // group is the old one
 	commands     *lifecycle.Commands // of the old group
+	policy       lifecycle.Policy    // of the new group
 	old          lifecycle.Subscription
 	asOf         bson.Timestamp     // of the last reply
 	dueDates     lifecycle.DueDates // for the new subscription
@@ -42,7 +43,7 @@ type handover struct {
 // takeOver pauses the old group, copies its unfinished deliveries, and sets the cursors, the
 // skipped events and the due dates of the new subscription.
 func (r *Registry) takeOver(ctx context.Context, topic, group string, created *lifecycle.Subscription) error {
-	h := &handover{Registry: r, topic: topic, group: group, commands: r.Commands.OfGroup(group)}
+	h := &handover{Registry: r, topic: topic, group: group, commands: r.Commands.OfGroup(group), policy: created.Policy}
 	if err := h.retire(ctx); err != nil {
 		return err
 	}
@@ -51,6 +52,9 @@ func (r *Registry) takeOver(ctx context.Context, topic, group string, created *l
 	}
 	oldPoll := cmp.Or(h.old.PollInterval, max(h.PollInterval, lifecycle.DefaultPollInterval))
 	if err := h.awaitIdle(ctx, pollsToObey*oldPoll); err != nil {
+		return err
+	}
+	if err := h.refuseHeldKeys(ctx); err != nil {
 		return err
 	}
 	if _, err := r.confirmStamps(ctx, topic); err != nil { // no skip list hides a marked event
@@ -90,6 +94,19 @@ func (h *handover) refuseUnfinishedPulse(ctx context.Context) error {
 		return nil
 	}
 	return h.refuseNewerPulse(ctx, h.topic, "SubscribeOptions.Replaces", h.group)
+}
+
+// refuseHeldKeys fails if a failure holds an ordering key in the old group. Failures stay behind,
+// so the new group would run the events that wait for them.
+func (h *handover) refuseHeldKeys(ctx context.Context) error {
+	if !h.old.Policy.ByKey {
+		return nil
+	}
+	found, err := h.read(ctx, h.commands.FindProgress(h.topic, true))
+	if len(found) > 0 && len(lifecycle.DecodeProgress(found[0]).Failed) > 0 {
+		return h.refuse("a group in which no failure holds an ordering key of topic " + h.topic + "; retry or dismiss those first")
+	}
+	return err
 }
 
 // requireStillRetired fails if an operator has rolled back during the takeover: what it has read
@@ -197,6 +214,9 @@ func (h *handover) retire(ctx context.Context) error {
 		if err := h.refuseUnfinishedPulse(ctx); err != nil {
 			return err
 		}
+		if err := h.refuseHeldKeys(ctx); err != nil {
+			return err
+		}
 		switch {
 		case h.old.Removing:
 			return h.refuse("a group that is not being removed")
@@ -287,7 +307,7 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (
 		case !unfinished:
 		case h.cursor(event.Legacy()).Passed(first):
 			event.NotBefore = at
-			inherited := lifecycle.NewDelivery(h.Host.NewID(), event)
+			inherited := h.policy.NewDelivery(h.Host.NewID(), event)
 			inherited.KeyGroup = delivery.KeyGroup
 			copies = append(copies, inherited)
 		case at != event.NotBefore && max(at, event.NotBefore).Time().After(h.ServerNow().Add(-clockMargin)):

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -12,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/publisher"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
@@ -29,29 +33,78 @@ const (
 	confirmPage = 1000
 )
 
-// start sets the cursors and the skipped events of a new subscription. It begins after the events
-// that exist. But with firstGetsAll, a topic's only group begins after those that a removed group
-// has had, or else with the oldest.
-func (r *Registry) start(ctx context.Context, topic string, firstGetsAll bool, created *lifecycle.Subscription) error {
-	if firstGetsAll {
-		reply, err := r.Run(ctx, r.Commands.GroupsOf([]string{topic}, r.ClusterTime))
-		groups, removed := lifecycle.DecodeGroups(reply.Documents)
-		switch {
-		case err != nil:
-			return err
-		case len(groups) > 0:
-		case removed.IsZero():
-			return nil
-		default:
-			upTo := lifecycle.Position{Sequence: removed, CreatedAt: bson.DateTime(removed.T) * 1000}
-			return r.startAfter(ctx, topic, reply.Time, upTo, created)
+// maxOmitted bounds the count of the events that a new group omits.
+const maxOmitted = 100_000
+
+// start sets the cursors and the skipped events of a new subscription, and returns how many stored
+// events it omits. At Latest, those are all that exist.
+func (r *Registry) start(ctx context.Context, topic string, byDefault bool, created *lifecycle.Subscription) (omitted int, err error) {
+	var now bson.Timestamp
+	var upTo lifecycle.Position
+	if byDefault {
+		now, upTo, err = r.defaultStart(ctx, topic)
+		if upTo == (lifecycle.Position{}) {
+			return 0, err
 		}
+	} else {
+		now, err = r.confirmStamps(ctx, topic)
 	}
-	now, err := r.confirmStamps(ctx, topic)
-	if err != nil {
-		return err
+	if err == nil {
+		err = r.startAfter(ctx, topic, now, upTo, created)
 	}
-	return r.startAfter(ctx, topic, now, lifecycle.Position{}, created)
+	if err != nil || created.Cursor.Sequence.IsZero() {
+		return len(created.Skipped), err
+	}
+	reply, err := r.Run(ctx, r.Commands.CountEventsUpTo(topic, created.Cursor.Sequence, maxOmitted))
+	for _, count := range reply.Documents {
+		omitted = int(document.Integer(document.Get(count, "n")))
+	}
+	return omitted + len(created.Skipped), err
+}
+
+// defaultStart returns the cluster time, and the position up to which a new group omits events, or
+// zero for none. It gives the same position to all groups of one deploy, whichever starts first:
+//
+//   - If the topic has no older group, they get the events that no removed group has had.
+//   - Otherwise they get the events from the first one's start on.
+func (r *Registry) defaultStart(ctx context.Context, topic string) (now bson.Timestamp, upTo lifecycle.Position, err error) {
+	reply, err := r.Run(ctx, r.Commands.GroupsOf([]string{topic}, r.ClusterTime))
+	groups, removed := lifecycle.DecodeGroups(reply.Documents)
+	deployed := bson.NewDateTimeFromTime(r.ServerNow().Add(-protocol.DeployWindow))
+	if !removed.IsZero() {
+		upTo = lifecycle.Position{Sequence: removed, CreatedAt: bson.DateTime(removed.T) * 1000}
+	}
+	if err != nil || !slices.ContainsFunc(groups, func(s lifecycle.Subscription) bool { return s.CreatedAt <= deployed }) {
+		return reply.Time, upTo, err
+	}
+	if _, err := r.confirmStamps(ctx, topic); err != nil {
+		return now, upTo, err
+	}
+	reply, err = r.Run(ctx, r.Commands.ProposeStart(topic, deployed))
+	if err != nil && !store.IsDuplicateKey(err) {
+		return now, upTo, err
+	}
+	reply, err = r.Run(ctx, r.Commands.FindStart(topic, reply.Time))
+	if len(reply.Documents) == 0 {
+		return now, upTo, cmp.Or(err, fmt.Errorf("fencepost: the start of topic %s vanished while it was stored", topic))
+	}
+	if agreed := lifecycle.DecodeEvent(reply.Documents[0]); agreed.Sequence.After(removed) {
+		upTo = lifecycle.Position{Sequence: agreed.Sequence, CreatedAt: agreed.CreatedAt}
+	}
+	return reply.Time, upTo, nil
+}
+
+// logOmitted warns if the group has not asked to omit events.
+func (r *Registry) logOmitted(topic string, events int, byDefault bool) {
+	if events == 0 {
+		return
+	}
+	level := slog.LevelInfo
+	if byDefault {
+		level = slog.LevelWarn
+	}
+	r.Log(level, "fencepost: the new group omits the topic's stored events; OffsetReset Earliest would include them",
+		slog.String("topic", topic), slog.Int("events", events))
 }
 
 // startAfter omits the events up to a position, or for the zero Position all that are visible now.

@@ -21,9 +21,12 @@ type Registry struct {
 	*process.Process
 	// OnRestored is called when a deleted subscription was stored again.
 	OnRestored func()
+	// OnNewOptions is called when a subscription has got other ReplicaOptions, or its first.
+	OnNewOptions func()
 
-	Topics []*Topic         // in the order of their first subscription
-	Filter lifecycle.Topics // matches the subscribed topics
+	Topics  []*Topic         // in the order of their first subscription
+	Filter  lifecycle.Topics // matches the subscribed topics
+	Unkeyed lifecycle.Topics // matches those that are not ordered by key
 
 	// Each loop has its own rotation. With a shared one, a loop could always begin at the same
 	// topic.
@@ -69,10 +72,12 @@ const indexPages = 10
 type Request struct {
 	Policy   lifecycle.Policy
 	Replaces string // a consumer group, or empty
-	// FirstGetsAll makes a topic's first group start with the events that no group has had.
-	FirstGetsAll   bool
+	// DefaultStart says that OffsetReset was not set: see start.
+	DefaultStart   bool
+	Replica        lifecycle.ReplicaOptions
 	MaxConcurrency int
 	Timeout        time.Duration
+	DefaultTimeout bool
 	Handler        Handler
 	// Truncated is what earlier releases store in place of Policy. They round a tiny delay to 0.
 	Truncated lifecycle.Policy
@@ -99,7 +104,7 @@ func (r *Registry) Subscribe(ctx context.Context, name string, request Request) 
 	}()
 	stored, err := r.agree(ctx, name, request)
 	if err == nil {
-		err = r.recordReplica(ctx, &stored, request.Policy.Retention)
+		err = r.recordReplica(ctx, &stored, request.Replica)
 	}
 	if err != nil {
 		return nil, err
@@ -110,6 +115,7 @@ func (r *Registry) Subscribe(ctx context.Context, name string, request Request) 
 	}
 	topic.Unordered, topic.MaxConcurrency = !request.Policy.Ordered, request.MaxConcurrency
 	topic.Timeout, topic.Handler = request.Timeout, request.Handler
+	topic.Replica, topic.DefaultTimeout = request.Replica, request.DefaultTimeout
 	r.activate(topic, stored)
 	return topic, nil
 }
@@ -127,14 +133,14 @@ func (r *Registry) activate(topic *Topic, stored lifecycle.Subscription) {
 	topic.Audited = stored.Audited
 	for _, feed := range []*discovery.Feed{&topic.Stamped, &topic.Legacy} {
 		feed.Config = discovery.Config{
-			Ordered: !topic.Unordered, Page: r.ScanPage(), IndexPage: indexPages * r.DiscoveryBatch,
+			Ordered: topic.Policy.Ordered || topic.Policy.ByKey, Page: r.ScanPage(), IndexPage: indexPages * r.DiscoveryBatch,
 			Poll: r.PollInterval, LegacyWindow: r.LegacyWindow, Sizes: r.Sizes,
 		}
 		feed.SetCursor(stored.CursorOf(feed))
 		feed.Backlog = true // until the first scan
 	}
 	topic.Skip(stored.Skipped)
-	topic.Timers.RecordScan, topic.Scans.LegacyScanned = r.Now()+r.PollInterval, false
+	topic.Scans.LegacyScanned = false
 	r.setSubscribed(topic, true)
 }
 
@@ -143,11 +149,11 @@ func (r *Registry) Unsubscribe(topic *Topic) { r.setSubscribed(topic, false) }
 
 func (r *Registry) setSubscribed(topic *Topic, subscribed bool) {
 	topic.Subscribed = subscribed
-	r.Filter = FilterOf(r.Subscribed())
+	r.Filter = filterOf(r.Subscribed())
+	r.Unkeyed = filterOf(slices.DeleteFunc(r.Subscribed(), func(topic *Topic) bool { return topic.Policy.ByKey }))
 }
 
-// FilterOf matches the documents of the topics.
-func FilterOf(topics []*Topic) lifecycle.Topics {
+func filterOf(topics []*Topic) lifecycle.Topics {
 	return lifecycle.NewTopics(lifecycle.Map(topics, func(topic *Topic) string { return topic.Name }))
 }
 
@@ -194,7 +200,7 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	known := lifecycle.Subscription{
 		ID: r.Host.NewID(), Policy: topic.Policy, Cursor: topic.Stamped.Cursor, LegacyCursor: topic.Legacy.Cursor,
 		Moved: topic.Stamped.Moved, Skipped: topic.skipped, DueDates: topic.DueDates,
-		Predecessors: topic.Predecessors, PollInterval: r.PollInterval,
+		Predecessors: topic.Predecessors, PollInterval: r.PollInterval, Replica: topic.Replica,
 	}
 	_, err = r.Run(ctx, r.Commands.RestoreSubscription(topic.Name, known, bson.NewDateTimeFromTime(r.Host.Now())))
 	if err != nil && !store.IsDuplicateKey(err) {

@@ -24,6 +24,7 @@ type Topic struct {
 	Unordered      bool
 	MaxConcurrency int
 	Timeout        time.Duration // of a handler; zero for none
+	DefaultTimeout bool          // the user has not chosen it, so it is no ordinary failure
 	Handler        Handler
 
 	// The group's subscription, as last read.
@@ -33,6 +34,7 @@ type Topic struct {
 	Predecessors []lifecycle.Predecessor
 	DueDates     lifecycle.DueDates
 	Audited      lifecycle.Position
+	Replica      lifecycle.ReplicaOptions // of this process
 
 	Stamped, Legacy discovery.Feed
 	Running         int      // slots of MaxConcurrency that are taken
@@ -52,36 +54,24 @@ type Scans struct {
 	QuietUntil    time.Duration  // the topic is only probed until this time
 	LegacyScanned bool           // legacy events were scanned since Subscribe
 	LegacyBlocked bool           // a legacy scan found the discovery lease taken
-	Expiring      bool           // the collector has found events with a TTL since the last RecordScan
+	NextKey       string         // where reconciliation continues, if the topic is ordered by key
 	Auditing      bool           // the topic is queued for the audit
 }
 
 // Timers pace periodic work on a topic.
 type Timers struct {
-	RecordScan time.Duration
 	CheckFleet time.Duration
 	RepairHead time.Duration
-	LastHead   string        // the head that was last seen to hold up the topic
-	HeadSince  time.Duration // since when LastHead has held up the topic
-}
-
-// NoteHead records that an ordered topic waits for its head, which is its oldest pending delivery.
-func (t *Timers) NoteHead(delivery string, now time.Duration) {
-	if t.LastHead != delivery {
-		t.LastHead, t.HeadSince, t.RepairHead = delivery, now, 0
-	}
+	LastHead   string // the delivery that RepairHead is for
 }
 
 // NewTopic returns a topic that is not subscribed yet.
 func NewTopic(name string) *Topic { return &Topic{Name: name, Legacy: discovery.Feed{Legacy: true}} }
 
-// Stored returns the topic of a subscription that this process does not serve.
-func Stored(s lifecycle.Subscription) *Topic {
-	t := NewTopic(s.Topic)
-	t.ID, t.Policy, t.DueDates = s.ID, s.Policy, s.DueDates
-	t.Stamped.Cursor, t.Legacy.Cursor = s.Cursor, s.LegacyCursor
-	t.Skip(s.Skipped)
-	return t
+// HistoryRetention is for how long the group keeps history. It is negative if that is for ever.
+func (t *Topic) HistoryRetention() time.Duration {
+	kept, _ := lifecycle.Subscription{Policy: t.Policy, Replica: t.Replica}.HistoryRetention()
+	return kept
 }
 
 // Feed returns the feed of stamped or of legacy events.

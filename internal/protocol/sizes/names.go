@@ -44,7 +44,8 @@ var (
 	ReapBatch     = define("reap-batch")
 	LeftoverPage  = define("leftover-page")
 	ExpiryPage    = define("expiry-page")
-	ExpiryBatch   = define("expiry-batch")
+	ProtectPage   = define("protect-page")
+	KeyPage       = define("key-page")
 	CollectPage   = define("collect-page")
 )
 

@@ -1,0 +1,184 @@
+package inspect
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// A topic stands still if work that should run has not moved for a minute, or for three poll
+// intervals if that is longer. The cause does not matter, except for a pause: it can be a handler,
+// a failure, a delay, the database, or the lack of a replica. Replicas do not register, so all of
+// it is inferred from the dates of the work.
+
+// Standstill is the state of a group's work on a topic.
+type Standstill struct {
+	// Reason says why the topic stands still, in words that can follow its name. It is empty if the
+	// topic makes progress, has no work, or is paused.
+	Reason string
+	// Failed and Retry are the last two attempts of an ordered topic's head, if its failures are
+	// the reason.
+	Failed, Retry lifecycle.Attempt
+	// HeldKeys are some of the ordering keys that a failed delivery holds, however briefly.
+	HeldKeys []string
+}
+
+const (
+	noReplica = "has no replica at work"
+	setBack   = "waits for a date from before the database's clock was set back"
+)
+
+// CheckTopic returns the zero value if the group has no subscription to the topic.
+func CheckTopic(read Read, c *lifecycle.Commands, topic string, byKey bool) (Standstill, error) {
+	reply, err := read(c.FindProgress(topic, byKey))
+	if len(reply.Documents) == 0 {
+		return Standstill{}, err
+	}
+	t := check{Progress: lifecycle.DecodeProgress(reply.Documents[0]), read: read, commands: c}
+	t.patience = max(time.Minute, 3*t.PollInterval)
+	for _, failed := range t.Failed {
+		if !slices.Contains(t.result.HeldKeys, failed.Key.Name) {
+			t.result.HeldKeys = append(t.result.HeldKeys, failed.Key.Name)
+		}
+	}
+	t.result.Reason, err = t.reason()
+	return t.result, err
+}
+
+type check struct {
+	lifecycle.Progress
+	read     Read
+	commands *lifecycle.Commands
+	patience time.Duration
+	result   Standstill
+}
+
+func (t *check) since(date bson.DateTime) time.Duration { return t.Now.Time().Sub(date.Time()) }
+
+// isRecent reports whether the date is within the patience. One that is further ahead is from
+// before the clock was set back, and says nothing of the present.
+func (t *check) isRecent(date bson.DateTime) bool { return t.since(date).Abs() < t.patience }
+
+// unlessRecent returns the reason for work that has waited since the date, unless that is recent.
+func (t *check) unlessRecent(date bson.DateTime, reason string) string {
+	switch {
+	case t.isRecent(date):
+		return ""
+	case date > t.Now:
+		return setBack
+	}
+	return reason
+}
+
+func (t *check) isRunning() bool {
+	return t.Leased.LockedUntil > t.Now && t.Leased.HeartbeatAt <= lifecycle.After(t.Now, t.patience)
+}
+
+func (t *check) reason() (string, error) {
+	switch ran := t.since(t.Leased.StartedAt); {
+	case t.isRunning() && ran > t.handlerLimit():
+		return fmt.Sprintf("has a handler that has run for %v, with event %s", ran.Truncate(time.Second), t.Leased.EventID), nil
+	case t.Paused:
+		return "", nil
+	case len(t.Failed) > 0 && !t.isRecent(t.Failed[0].UpdatedAt):
+		return fmt.Sprintf("holds the ordering keys %.100q, until their failed events are retried or dismissed", t.result.HeldKeys), nil
+	case t.isRecent(t.ResumedAt), t.isRecent(t.Succeeded.UpdatedAt):
+		return "", nil
+	case t.isRecent(t.Ended.EndedAt) && (!t.Policy.Ordered || len(t.Pending) == 0 || t.Ended.DeliveryID != t.Pending[0].ID):
+		return "", nil // but an ordered topic has not moved if its head has only failed again
+	}
+	reason, err := t.reasonOfDeliveries()
+	if reason != "" || err != nil {
+		return reason, err
+	}
+	return t.reasonOfEvents()
+}
+
+// handlerLimit is how long a handler may run. One that the later events of an ordered topic wait
+// for gets no longer than any other cause.
+func (t *check) handlerLimit() time.Duration {
+	timeout := time.Duration(t.Replica.Timeout) * time.Millisecond
+	switch {
+	case t.Policy.Ordered && len(t.Pending) > 1 && !t.Paused && !t.isRecent(t.Pending[1].CreatedAt):
+		return t.patience
+	case timeout > 0:
+		return timeout + t.patience
+	case timeout < 0 && (t.Next.ID == "" || t.Next.DueAt > t.Now): // NoTimeout, and nothing waits
+		return lifecycle.MaxDuration
+	}
+	return lifecycle.DefaultTimeout + t.patience
+}
+
+func (t *check) reasonOfDeliveries() (string, error) {
+	if len(t.Pending) == 0 {
+		return "", nil
+	}
+	head := t.Pending[0]
+	if !t.Policy.Ordered {
+		if len(t.Failed) > 0 && t.Leased.ID == "" && t.Next.ID == "" { // they wait behind a recent failure
+			return "", nil
+		}
+		return t.reasonOfAttempt(head, cmp.Or(t.Leased.ID, t.Next.ID) != ""), nil
+	}
+	query := t.commands.LastAttempts([]lifecycle.Delivery{head})
+	query.Point = protocol.HealthCheck
+	reply, err := t.read(query)
+	attempts := lifecycle.DecodeAttempts(reply.Documents)
+	if len(attempts) == 0 || attempts[len(attempts)-1].Status != lifecycle.Pending {
+		if err != nil || (len(attempts) > 0 && t.isRecent(attempts[len(attempts)-1].EndedAt)) {
+			return "", err
+		}
+		return t.reasonOfAttempt(head, false), nil
+	}
+	t.Next = attempts[len(attempts)-1]
+	if reason := t.reasonOfAttempt(head, true); reason != "" {
+		return reason, nil
+	}
+	switch {
+	case len(attempts) > 1 && !t.isRecent(max(head.UpdatedAt, head.NotBefore)):
+		t.result.Failed, t.result.Retry = attempts[len(attempts)-2], t.Next
+		return fmt.Sprintf("is blocked by event %s, whose attempt %d has failed", head.EventID, t.result.Failed.Number), nil
+	case len(t.Pending) > 1 && t.Next.DueAt > t.Now && !t.isRecent(t.Pending[1].CreatedAt):
+		return fmt.Sprintf("is blocked by event %s, which is due at %s", head.EventID, t.Next.DueAt.Time().UTC().Format(time.RFC3339)), nil
+	}
+	return "", nil
+}
+
+// reasonOfAttempt judges the attempt that is leased, or else the next one. If none exists, the
+// first pending delivery lacks a write.
+func (t *check) reasonOfAttempt(first lifecycle.Delivery, exists bool) string {
+	switch {
+	case !exists:
+		return t.unlessRecent(first.UpdatedAt, noReplica)
+	case t.isRunning():
+		return ""
+	case t.Leased.ID != "":
+		return t.unlessRecent(min(t.Leased.LockedUntil, max(t.Now, t.Leased.HeartbeatAt)), noReplica)
+	case t.Next.DueAt <= t.Now:
+		return t.unlessRecent(t.Next.DueAt, noReplica)
+	}
+	return t.unlessRecent(max(t.Now, t.Next.CreatedAt), "")
+}
+
+// reasonOfEvents judges the oldest event that the group has not discovered.
+func (t *check) reasonOfEvents() (string, error) {
+	reply, err := t.read(t.commands.FirstUndiscovered(t.Subscription))
+	if len(reply.Documents) == 0 {
+		return "", err
+	}
+	event := lifecycle.DecodeEvent(reply.Documents[0])
+	published := bson.DateTime(event.Sequence.T) * 1000
+	if published > t.Now { // cluster time is ahead of the clock
+		published = min(t.Now, event.CreatedAt)
+	}
+	if t.isRecent(t.CreatedAt) { // a new group has yet to scan
+		return "", nil
+	}
+	return t.unlessRecent(published, noReplica), nil
+}

@@ -1,0 +1,145 @@
+package lifecycle
+
+import (
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+// In a group that orders by key, only the head of a key has an attempt. The head is the key's
+// oldest delivery that is pending or has failed. So workers claim as in an unordered topic, and
+// never read what is blocked.
+//
+// A process that has created or ended deliveries then reads the heads of their keys, and creates
+// the first attempts that are missing. Both sides write before they read, so one sees the other.
+// The unique index on attempts removes duplicates.
+
+const (
+	// OrderingKey is a field of events, and of the deliveries and attempts of such a group.
+	OrderingKey = "orderingKey"
+	// QueuedKey repeats a delivery's OrderingKey until it is finished. It does not change between
+	// pending and failed, so one index range has a key's queue, and no query can miss its head.
+	QueuedKey = "queuedKey"
+
+	// IndexKeys has the deliveries with a QueuedKey, by key and then in the topic's order.
+	IndexKeys = "fencepost_deliveries_keys"
+)
+
+// Key is the ordering key of a delivery or an attempt. It is zero unless its group orders by key.
+type Key struct {
+	Name    string // events without a key share the empty one
+	Ordered bool
+}
+
+func decodeKey(value any) (k Key) {
+	k.Name, k.Ordered = value.(string)
+	return k
+}
+
+func (k Key) field() bson.D {
+	if !k.Ordered {
+		return nil
+	}
+	return bson.D{is(OrderingKey, k.Name)}
+}
+
+// HeadsOf finds the head of each key, and whether it has an attempt.
+func (c *Commands) HeadsOf(topic string, keys []string) store.Command {
+	queue := bson.D{c.ofGroup, is("topic", topic), is(QueuedKey, present)}
+	return store.Command{
+		Point: protocol.KeyHeads, Kind: store.Aggregate, Collection: c.Subscriptions,
+		Pipeline: []bson.D{
+			match(c.ofGroup, is("topic", topic)), // one document, which carries the keys
+			{is("$project", bson.D{is("key", literal(array(keys))), withNow})}, {is("$unwind", "$key")},
+			lookup("head", c.Deliveries, "key", QueuedKey, match(queue...), bson.D{is("$sort", byOrderKey)}, limitOne),
+			{is("$unwind", "$head")},
+			lookup("attempts", c.History, "head._id", "deliveryId", limitOne, bson.D{is("$project", bson.D{is("attempt", int32(1)), is("_id", int32(0))})}),
+		},
+	}
+}
+
+// Heads is the result of HeadsOf. A head that has failed holds its key, and is in no list.
+type Heads struct {
+	Now         bson.DateTime
+	Unattempted []Delivery // pending, and without an attempt
+	Attempted   []Delivery // pending, with one or with an operator's retry
+	Finished    []Delivery // skipped or dismissed, and still to be dequeued
+}
+
+// DecodeHeads decodes the result of HeadsOf.
+func DecodeHeads(found []bson.D) (h Heads) {
+	for _, key := range found {
+		stored, _ := document.Get(key, "head").(bson.D)
+		attempts, _ := document.Get(key, "attempts").(bson.A)
+		h.Now = DecodeNow(key)
+		switch head := DecodeDelivery(stored); {
+		case head.Failed():
+		case head.Status != Pending:
+			h.Finished = append(h.Finished, head)
+		case len(attempts) == 0 && head.RetriedAfter == 0:
+			h.Unattempted = append(h.Unattempted, head)
+		default:
+			h.Attempted = append(h.Attempted, head)
+		}
+	}
+	return h
+}
+
+// Dequeue takes finished deliveries out of their keys' queues, unless an operator has retried them
+// since they were read.
+func (c *Commands) Dequeue(finished []Delivery) store.Command {
+	dequeue := func(d Delivery) store.Statement {
+		return store.Statement{Filter: bson.D{is("_id", d.ID), NotRetriedSince(d.RetriedAfter + 1)}, Update: bson.D{unset(QueuedKey)}}
+	}
+	return store.Command{
+		Point: protocol.KeyDequeue, Kind: store.Update, Collection: c.Deliveries,
+		Statements: Map(finished, dequeue), Unordered: true, Hint: indexID,
+	}
+}
+
+// entriesPerKey bounds the index entries that QueuedKeys reads for each key that it asks for.
+const entriesPerKey = 100
+
+// QueuedKeys finds up to limit keys that have a queue, from the given one on, each as its "_id". It
+// reads only a bounded part of the index, so long queues make it return fewer.
+func (c *Commands) QueuedKeys(topic, from string, limit int) store.Command {
+	return store.Command{
+		Point: protocol.KeyScan, Kind: store.Aggregate, Collection: c.Deliveries, Hint: IndexKeys,
+		Pipeline: []bson.D{
+			match(c.ofGroup, is("topic", topic), is(QueuedKey, bson.D{is("$gte", from)})),
+			{is("$sort", Ascending(QueuedKey))}, {is("$limit", int64(entriesPerKey*limit))},
+			{is("$group", bson.D{is("_id", "$"+QueuedKey)})}, {is("$sort", byID)}, {is("$limit", int64(limit))},
+		},
+	}
+}
+
+// leasedOfKeys is the stage that finds the leased attempts which share a key with the given ones.
+func (c *Commands) leasedOfKeys(attempts []Attempt) bson.D {
+	keys := among(OrderingKey, attempts, func(a Attempt) string { return a.Key.Name })
+	return union(c.History, match(append(c.PendingIn(attempts[0].Topic), keys)...), match(is("lockToken", present)))
+}
+
+// HasRival reports whether an attempt that was just leased under the token must give way to another
+// of its key. A key has two if an event became visible late, or an operator has retried an old one.
+// Each worker reads the leased attempts after its own claim, so at least one sees the other. Within
+// one batch the first goes on.
+//
+// A unique index could refuse the second attempt, but earlier releases do not open beside one.
+func (a Attempt) HasRival(token string, leased []Attempt) bool {
+	return a.Key.Ordered && slices.ContainsFunc(leased, func(other Attempt) bool {
+		return other.Key == a.Key && other.ID != a.ID && (other.LockToken != token || other.ID < a.ID)
+	})
+}
+
+// GiveWay is Release with a later due date, for an attempt that has a rival.
+func (c *Commands) GiveWay(attempt Held, delay time.Duration) store.Command {
+	return store.Command{
+		Point: protocol.KeyYield, Kind: store.Update, Collection: c.History, Filter: attempt.fence(), Hint: indexID,
+		Pipeline: append(setStage(is("nextAttemptAt", nowPlus(delay))), bson.D{is("$unset", array(lockFields))}),
+	}
+}
