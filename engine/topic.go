@@ -13,8 +13,12 @@ import (
 // Data is encoded like the documents of the store's database, with its registry and BSON options.
 // Publishing fails, and names the field, if a handler would get another value: for a private field
 // that is set, a number that would be rounded, a type that cannot be decoded, or a cycle. The tag
-// bson:"-" omits a field. A time keeps its instant to the millisecond, and a value in an interface
-// arrives as one of BSON's types.
+// bson:"-" omits a field. A time keeps its instant to the millisecond, and a protobuf message
+// arrives equal.
+//
+// In an any, a map or a struct arrives as a map[string]any, and a slice as a []any. A value there
+// that needs its type to give the same JSON, such as a UUID, is refused. Data that is declared as a
+// bson.D, bson.M or bson.A has BSON's types throughout.
 type Topic[T any] struct {
 	name string
 }

@@ -30,7 +30,7 @@ type allocationFinder struct {
 // layout is what the finder needs to know of a type.
 type layout struct {
 	hasDecoder bool
-	fields     []int // the exported ones that are no scalars
+	fields     []int // those that Decode sets, and that are no scalars
 }
 
 func (f *allocationFinder) find(v reflect.Value) {
@@ -44,7 +44,7 @@ func (f *allocationFinder) find(v reflect.Value) {
 	case layout.hasDecoder:
 	case kind == reflect.Struct:
 		for _, i := range layout.fields {
-			f.find(v.Field(i))
+			f.findInField(v.Field(i))
 		}
 	case kind == reflect.Interface:
 		f.find(v.Elem())
@@ -58,6 +58,16 @@ func (f *allocationFinder) find(v reflect.Value) {
 				f.find(element)
 			}
 		}
+	}
+}
+
+// findInField also enters the private field of an opaque protobuf message, whose content a handler
+// can change through getters.
+func (f *allocationFinder) findInField(field reflect.Value) {
+	if field.CanInterface() {
+		f.find(field)
+	} else if field.CanAddr() {
+		f.find(reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem())
 	}
 }
 
@@ -82,7 +92,9 @@ func (f *allocationFinder) layoutOf(t reflect.Type) layout {
 	if t.Kind() == reflect.Struct {
 		f.locks = f.locks || holdsLock(t)
 		for i := range t.NumField() {
-			if field := t.Field(i); field.IsExported() && !isScalar(field.Type) {
+			field := t.Field(i)
+			ofMessage := field.Tag.Get("protobuf") != "" || field.Tag.Get("protobuf_oneof") != ""
+			if (field.IsExported() || ofMessage) && !isScalar(field.Type) {
 				l.fields = append(l.fields, i)
 			}
 		}

@@ -59,6 +59,8 @@ func (d dialect) compare(sent, got reflect.Value) *lossError {
 		return d.checkNumber(json.Number(sent.String()))
 	case t.Kind() == reflect.Pointer && d.hasOwnEncoder(sent) == d.hasOwnEncoder(sent.Elem()):
 	case t == reflect.TypeFor[bson.D](), t == reflect.TypeFor[any]():
+	case isMessage(t) && (d.writesWire(t) || !d.hasOwnEncoder(sent)):
+		return d.compareMessages(sent, got)
 	case d.hasOwnEncoder(sent):
 		lost := d.checkPromoted(sent)
 		if lost != nil || d.hasOwnDecoder(t) { // a decoder may normalize, so it alone knows what is equal
@@ -74,12 +76,15 @@ func (d dialect) compare(sent, got reflect.Value) *lossError {
 func (d dialect) compareByKind(sent, got reflect.Value) *lossError {
 	switch t := sent.Type(); t.Kind() {
 	case reflect.Interface:
-		// The handler gets BSON's generic types, such as bson.D, so what matters is that all of the
-		// value is stored.
+		// The handler gets generic types, such as map[string]any, so what matters is that all of
+		// the value is stored, and that it means the same without its type.
 		if sent.IsNil() {
 			return nil
 		}
-		return d.compare(sent.Elem(), sent.Elem())
+		if lost := d.compare(sent.Elem(), sent.Elem()); lost != nil {
+			return lost
+		}
+		return d.checkUntyped(sent.Elem())
 	case reflect.Pointer:
 		if sent.IsNil() {
 			return nil
@@ -163,7 +168,7 @@ func (d dialect) compareFields(sent, got reflect.Value) *lossError {
 		case tagOf(field, d.JSONTags) == "-":
 		case field.IsExported():
 			lost = d.compare(sent.Field(i), got.Field(i))
-		case sent.Field(i).IsZero() || isRuntimeState(t, field.Type):
+		case sent.Field(i).IsZero() || isLock(t) || isLock(field.Type):
 		case field.Anonymous:
 			lost = &lossError{reason: "BSON ignores an embedded type that is not exported; export it"}
 		case !slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported):
@@ -180,14 +185,13 @@ func (d dialect) compareFields(sent, got reflect.Value) *lossError {
 	return nil
 }
 
-// isRuntimeState reports whether a private field is no part of its struct's value: a lock, or the
-// bookkeeping of a protobuf message.
-func isRuntimeState(owner, field reflect.Type) bool {
-	isLock := func(t reflect.Type) bool { return t.PkgPath() == "sync" && strings.HasSuffix(t.Name(), "Mutex") }
-	if field.Kind() == reflect.Pointer {
-		field = field.Elem()
+// isLock reports whether the type is a mutex, or points to one. A publisher may well hold the lock
+// of its data, and that is no part of the value.
+func isLock(t reflect.Type) bool {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
 	}
-	return isLock(owner) || isLock(field) || reflect.PointerTo(owner).Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
+	return t.PkgPath() == "sync" && strings.HasSuffix(t.Name(), "Mutex")
 }
 
 func tagOf(field reflect.StructField, jsonTags bool) string {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
+	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
@@ -35,6 +36,47 @@ func (d dialect) partsOf(v reflect.Value, wanted func(reflect.Kind) bool) iter.S
 			}
 		}
 	}
+}
+
+// checkParts returns the first loss that check finds in a part of the container, with its path. It
+// skips the elements of a collection if they have a predeclared type, such as byte.
+func (d dialect) checkParts(v reflect.Value, check func(reflect.Value) *lossError) (first *lossError) {
+	wanted := func(kind reflect.Kind) bool { return v.Type().Elem() != scalarTypes[kind] }
+	for inner, step := range d.partsOf(v, wanted) {
+		lost := check(inner)
+		if lost == nil {
+			continue
+		}
+		lost.under(step())
+		if v.Kind() != reflect.Map {
+			return lost
+		}
+		if first == nil || lost.path < first.path { // the error must not depend on map order
+			first = lost
+		}
+	}
+	return first
+}
+
+// declaredTypes appends t, and the types of its elements and exported fields at any depth, unless
+// they are listed already. It omits scalars, and does not look into a protobuf message.
+func declaredTypes(t reflect.Type, listed []reflect.Type) []reflect.Type {
+	if !isContainer(t.Kind()) || slices.Contains(listed, t) {
+		return listed
+	}
+	listed = append(listed, t)
+	if t.Kind() == reflect.Interface || isMessage(t) {
+		return listed
+	}
+	if t.Kind() != reflect.Struct {
+		return declaredTypes(t.Elem(), listed)
+	}
+	for field := range t.Fields() {
+		if field.IsExported() {
+			listed = declaredTypes(field.Type, listed)
+		}
+	}
+	return listed
 }
 
 // encodePart encodes a part of the data by itself, with the marshaler that it has in its place.

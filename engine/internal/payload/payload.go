@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -23,6 +24,9 @@ const (
 	Default        Encoding = ""
 	Client         Encoding = "client"           // the publisher's registry and options
 	ClientJSONTags Encoding = "client-json-tags" // the same, with UseJSONStructTags
+
+	Protobuf         Encoding = "protobuf"           // the defaults, and messages in their wire format
+	ProtobufJSONTags Encoding = "protobuf-json-tags" // the same, with UseJSONStructTags
 )
 
 // A registry caches the field names of each struct, whichever tags they came from. So one registry
@@ -50,6 +54,8 @@ type Codec struct {
 	// overridden says that the database hides the client's registry behind an empty one, which was
 	// the way to publish with the defaults before there was an option.
 	overridden bool
+	// keepsBSONTypes says that the client asks for BSON's types in an any, instead of Go's.
+	keepsBSONTypes bool
 }
 
 // New returns the codec for a client. With writeDefaults, the client's settings only decode.
@@ -61,6 +67,7 @@ func New(client store.Codec, writeDefaults bool) Codec {
 	if c.overridden {
 		c.reader.Registry, c.reader.JSONTags = client.Overridden, client.OverriddenJSONTags
 	}
+	c.keepsBSONTypes = c.reader.wantsBSONTypes()
 	switch {
 	case writeDefaults:
 		c.writer = dialect{}
@@ -79,30 +86,57 @@ func Encode[T any](c Codec, data T) (bson.RawValue, Format, error) {
 	if lost := c.writer.checkDepth(value, 0); lost != nil {
 		return bson.RawValue{}, Format{}, lost
 	}
-	document, err := c.writer.encode(data)
+	// The client's encoding comes first, since every release and every relay can read it.
+	encoded, err := c.writer.encodeWhole(value)
+	if err != nil && slices.ContainsFunc(declaredTypes(value.Type(), nil), isMessage) {
+		return c.writer.encodeWithMessages(value, err)
+	}
 	if err != nil {
-		return bson.RawValue{}, Format{}, fmt.Errorf("data%s: %w", c.writer.pathOf(err, value), err)
+		return bson.RawValue{}, Format{}, err
 	}
-	if lost := c.writer.checkRoundTrip(value, document); lost != nil {
-		return bson.RawValue{}, Format{}, lost
-	}
-	encoded, err := document.LookupErr("data")
 	format := c.format
 	if format.Encoding != Default {
 		format.Uncoded = c.writer.uncoded(data)
 	}
-	return encoded, format, err
+	return encoded, format, nil
+}
+
+// encodeWhole encodes the data, unless the dialect would lose a part of it.
+func (d dialect) encodeWhole(value reflect.Value) (bson.RawValue, error) {
+	document, err := d.encode(value.Interface())
+	if err != nil {
+		return bson.RawValue{}, fmt.Errorf("data%s: %w", d.pathOf(err, value), err)
+	}
+	if lost := d.checkRoundTrip(value, document); lost != nil {
+		return bson.RawValue{}, lost
+	}
+	return document.LookupErr("data")
 }
 
 // Decode converts the stored data of an event to a T. Null and absent data are the zero value.
 // It fails if a codec would change a value that the event shows was written without one.
-func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
+func Decode[T any](c Codec, stored any, format Format) (T, error) {
+	data, err := decodeStored[T](c, stored, format)
+	if err != nil || c.keepsBSONTypes {
+		return data, err
+	}
+	if slices.Contains(declaredTypes(reflect.TypeFor[T](), nil), reflect.TypeFor[any]()) {
+		c.reader.useGoTypes(reflect.ValueOf(&data).Elem())
+	}
+	return data, nil
+}
+
+// decodeStored decodes with the dialect that fits the format. An any gets BSON's types.
+func decodeStored[T any](c Codec, stored any, format Format) (data T, err error) {
 	if stored == nil {
 		return data, nil
 	}
 	document, err := bson.Marshal(bson.D{{Key: "data", Value: stored}})
 	if err != nil {
 		return data, err
+	}
+	if format.Encoding == Protobuf || format.Encoding == ProtobufJSONTags {
+		return decode[T](wireDialect(reflect.TypeFor[T](), format.Encoding == ProtobufJSONTags), document)
 	}
 	if format.Encoding == Default && format.Registry == nil {
 		err = bson.Raw(document).Lookup("data").Unmarshal(&data)

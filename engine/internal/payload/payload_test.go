@@ -95,7 +95,7 @@ func TestEncodeAcceptsWhatLosesNothing(t *testing.T) {
 	}{N: 1}
 	locked.Lock()
 	for _, data := range []any{
-		nil, 1, []byte("a"), struct{}{}, (*big.Int)(nil), new(big.Int), locked,
+		nil, 1, []byte("a"), struct{}{}, (*big.Int)(nil), locked,
 		time.Unix(1, 0), bson.NewDecimal128(1, 2), bson.NewObjectID(), bson.A{bson.M{"at": time.Unix(1, 0)}},
 		&struct{ Price cents }{cents{5}}, []cents{{5}}, struct{ base }{},
 		struct{ Public, private int }{1, 0}, json.Number("0.1"), json.Number("9007199254740993"),
@@ -108,6 +108,9 @@ func TestEncodeAcceptsWhatLosesNothing(t *testing.T) {
 		if err != nil || !got.Equal(bson.Raw(want).Lookup("data")) {
 			t.Errorf("%T: got %v, %v", data, got, err)
 		}
+	}
+	if err := refusalOf(new(big.Int)); err != nil {
+		t.Errorf("a zero big.Int, as its own type: %v", err)
 	}
 }
 

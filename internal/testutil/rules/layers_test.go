@@ -162,6 +162,7 @@ func TestTidyingNeedsOnlyPackagesThatOldVersionsHave(t *testing.T) {
 		"go.opentelemetry.io/otel/propagation", "go.opentelemetry.io/otel/trace",
 		"google.golang.org/genproto/googleapis/rpc/status", "google.golang.org/grpc/codes", "google.golang.org/grpc/status",
 		"google.golang.org/grpc", "google.golang.org/grpc/test/bufconn", "google.golang.org/protobuf/proto",
+		"google.golang.org/protobuf/reflect/protoreflect", // which proto imports
 	}
 	const name = `{{if and .Module .Module.Main}}{{.ImportPath}}{{end}}`
 	const imports = `{{if and .Module .Module.Main}}{{range .Imports}}{{$.ImportPath}} imports {{.}}{{"\n"}}{{end}}{{end}}`
