@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
+	driversession "go.mongodb.org/mongo-driver/v2/x/mongo/driver/session"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
@@ -21,7 +22,11 @@ import (
 //   - A write concern error: the primary applied the write, but a majority did not confirm it, so a
 //     failover may still roll it back.
 //   - An interruption (interruptionCodes, or the label RetryableWriteError): the driver has retried
-//     by then, and the error may be that of the retry. The label NoWritesPerformed overrides this.
+//     by then, and the error may be that of the retry.
+//   - A refusal under overload, which the driver retries too.
+//
+// The label NoWritesPerformed changes nothing, since it speaks for one try. The driver returns the
+// latest error if it cannot begin the next try, and forgets a lost reply between two such errors.
 func translate(err error) error {
 	if err == nil {
 		return nil
@@ -99,9 +104,6 @@ func fromWrites(failures []mongo.WriteError, concern *mongo.WriteConcernError, l
 	return joined
 }
 
-// labelNoWritesPerformed guarantees that no attempt of the command wrote anything.
-const labelNoWritesPerformed = "NoWritesPerformed"
-
 // interruptionCodes mean that the server stopped or stepped down at an unknown point of the
 // command. Sources: the retryable and state-change codes of MongoDB's "Retryable Writes" and
 // "Server Discovery And Monitoring" specifications, and the time limits of
@@ -125,10 +127,32 @@ var interruptionCodes = []int32{
 }
 
 func hasUnknownOutcome(serverErr *store.Error) bool {
-	if serverErr.HasLabel(labelNoWritesPerformed) {
-		return false
+	return serverErr.HasLabel(store.LabelRetryableWrite) || serverErr.HasLabel(store.LabelOverloaded) ||
+		slices.Contains(interruptionCodes, serverErr.Code)
+}
+
+var retryableWrites = []store.Kind{store.Insert, store.Update, store.FindAndModify, store.Delete}
+
+// translateIn is translate for a command that had the session to itself. If the driver has lost the
+// reply to a write, a refusal of its retry, as for a missing permission, says nothing of the first
+// try. The error of a document does: the server has looked for the first try by then.
+func translateIn(session *mongo.Session, kind store.Kind, err error) error {
+	translated := translate(err)
+	refusal, ok := errors.AsType[mongo.CommandError](err)
+	if !ok || refusal.Code == store.CodeDuplicateKey || errors.Is(translated, store.ErrUnknownOutcome) {
+		return translated
 	}
-	return serverErr.HasLabel(store.LabelRetryableWrite) || slices.Contains(interruptionCodes, serverErr.Code)
+	if slices.Contains(retryableWrites, kind) && hadNetworkError(session) {
+		return fmt.Errorf("%w: %w", store.ErrUnknownOutcome, translated)
+	}
+	return translated
+}
+
+// hadNetworkError reports whether the driver has marked the session as dirty. It assumes so with a
+// version of the driver that keeps the mark elsewhere.
+func hadNetworkError(session *mongo.Session) bool {
+	inner, err := privateField[driversession.Client](session, "clientSession")
+	return err != nil || (inner.Server != nil && inner.Server.Dirty)
 }
 
 // codeNames names the codes of per-document write errors, for which the server sends no name.

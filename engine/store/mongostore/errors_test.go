@@ -45,7 +45,8 @@ func TestAnErrorSaysWhetherTheOutcomeIsKnown(t *testing.T) {
 		"inserts that no majority confirmed":  {mongo.BulkWriteException{WriteConcernError: concern}, true, true},
 		"a primary that stepped down":         {commandError(189), true, true},
 		"a write that may have been repeated": {commandError(20, store.LabelRetryableWrite), true, true},
-		"the label NoWritesPerformed":         {commandError(10107, store.LabelRetryableWrite, labelNoWritesPerformed), true, false},
+		"the label NoWritesPerformed":         {commandError(10107, store.LabelRetryableWrite, "NoWritesPerformed"), true, true},
+		"a refusal under overload":            {commandError(463, store.LabelOverloaded, "NoWritesPerformed"), true, true},
 		"a time limit":                        {commandError(50), true, true},
 		"a refusal":                           {commandError(13), true, false},
 		"a lost connection": {
