@@ -59,10 +59,13 @@ func (s *Store) Codec() (store.Codec, error) {
 	return codec, nil
 }
 
-// privateField reads a pointer field of a driver's struct. The driver has no accessors for a
-// database's registry and options.
+// privateField reads a driver's field that holds a pointer, directly or in an interface.
+// The driver has no accessors for a database's registry and options, or a client's topology.
 func privateField[F, S any](owner *S, name string) (*F, error) {
 	field := reflect.ValueOf(owner).Elem().FieldByName(name)
+	if field.Kind() == reflect.Interface {
+		field = field.Elem()
+	}
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*F]() {
 		return nil, fmt.Errorf("%T has no field %s of type %v", owner, name, reflect.TypeFor[*F]())
 	}

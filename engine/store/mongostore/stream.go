@@ -30,6 +30,7 @@ type stream struct {
 	token   bson.D        // after the last change, or as far as the server has scanned
 	inUse   chan struct{} // semaphore of one, for the driver's stream
 	limit   time.Duration // of one getMore or killCursors
+	pool    *pool         // counts the stream until it is closed
 
 	mu     sync.Mutex
 	closed bool
@@ -37,8 +38,21 @@ type stream struct {
 }
 
 // Watch opens a change stream, with the pipeline after $changeStream. The context bounds only the
-// opening.
+// opening. It returns store.ErrTooManyStreams if the open streams of all Stores of the client take
+// a quarter of its maxPoolSize, since each holds a connection nearly all the time.
 func (s *Store) Watch(ctx context.Context, watch store.Watch) (store.Stream, error) {
+	if !s.pool.addStream() {
+		return nil, store.ErrTooManyStreams
+	}
+	opened, err := s.openStream(ctx, watch)
+	if err != nil {
+		s.pool.removeStream()
+		return nil, err
+	}
+	return opened, nil
+}
+
+func (s *Store) openStream(ctx context.Context, watch store.Watch) (*stream, error) {
 	opts := options.ChangeStream().SetComment(comment(watch.Point))
 	if watch.MaxAwait > 0 {
 		opts.SetMaxAwaitTime(watch.MaxAwait)
@@ -63,7 +77,7 @@ func (s *Store) Watch(ctx context.Context, watch store.Watch) (store.Stream, err
 		return nil, errors.Join(err, calltimeout.Run(ctx, calltimeout.Default, changes.Close))
 	}
 	limit := max(s.limit, watch.MaxAwait+calltimeout.Default)
-	return &stream{changes: changes, token: token, limit: limit, inUse: make(chan struct{}, 1)}, nil
+	return &stream{changes: changes, token: token, limit: limit, pool: s.pool, inUse: make(chan struct{}, 1)}, nil
 }
 
 // tokenOf returns the driver's resume token. It is that of the last change, or later if the server
@@ -200,6 +214,9 @@ func (s *stream) close(ctx context.Context) error {
 func (s *stream) interrupt() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !s.closed {
+		s.pool.removeStream()
+	}
 	s.closed = true
 	if s.cancel != nil {
 		s.cancel()
