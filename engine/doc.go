@@ -177,6 +177,8 @@
 //	deliveryId, eventId, attempt, status, nextAttemptAt, retriedAfter*, snoozes*, actions*,
 //	inherited*
 //	expiresAt  a TTL, from Pulse, or if the attempt has ended after its delivery
+//	guardedAt* the start of the first snoozed run of which a guard may have a record
+//	trackedSnoozes*   how many of the snoozes guardedAt covers
 //	suspect*   it follows a lost worker, so a process runs one such attempt at a time
 //	lockOwner, lockToken, lockedAt, lockedUntil, heartbeatAt   the lease; a batch shares a token
 //	startedAt, endedAt, durationMs

@@ -12,6 +12,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/engine/internal/executor"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
@@ -20,16 +21,22 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// withGuardLimits adds the attempt's limits to the context of each call of handler.
+// withGuardLimits adds the attempt's limits to the context of each call of handler. It marks the
+// snooze of a call in which a guard may have stored a record.
 func (e *Engine) withGuardLimits(timeout time.Duration, handler subscription.Handler) subscription.Handler {
 	return func(ctx context.Context, event lifecycle.Event, running lifecycle.Attempt) error {
 		check := func(retention time.Duration) error { return e.checkGuardRetention(ctx, event, running, retention) }
-		return handler(attempt.WithLimits(ctx, attempt.Limits{Timeout: timeout, CheckRetention: check}), event, running)
+		ctx = attempt.WithLimits(ctx, attempt.Limits{Timeout: timeout, CheckRetention: check})
+		err := handler(ctx, event, running)
+		if err != nil && attempt.HasRecord(ctx) {
+			return executor.WithGuardRecord(err)
+		}
+		return err
 	}
 }
 
-// checkGuardRetention implements attempt.CheckRetention. An event that has only waited passes,
-// however old it is.
+// checkGuardRetention implements attempt.CheckRetention. An event that has only waited or been
+// snoozed passes, however old it is.
 func (e *Engine) checkGuardRetention(ctx context.Context, event lifecycle.Event, running lifecycle.Attempt,
 	retention time.Duration) error {
 	// Most events are young, and need no query. The other half allows for wrong clocks.
@@ -47,7 +54,8 @@ func (e *Engine) checkGuardRetention(ctx context.Context, event lifecycle.Event,
 			Point: protocol.HistoryFind, Kind: store.Find, Collection: e.process.Commands.History,
 			Filter: bson.D{is("eventId", event.ID), is("consumerGroup", bson.D{is("$in", groups)})},
 			Projection: append(bson.D{is("now", "$$NOW")}, lifecycle.Ascending(
-				"deliveryId", "attempt", "status", "createdAt", "startedAt", "snoozes", "error", lifecycle.RetriedAfter)...),
+				"deliveryId", "attempt", "status", "createdAt", "startedAt", "snoozes", "error",
+				lifecycle.RetriedAfter, lifecycle.GuardedAt, lifecycle.TrackedSnoozes)...),
 		})
 	})
 	if err != nil {
@@ -72,11 +80,8 @@ func ranBefore(history []bson.D, event lifecycle.Event, running lifecycle.Attemp
 		if a.DeliveryID == running.DeliveryID {
 			own = append(own, a)
 		}
-		switch {
-		case document.Integer(document.Get(stored, "snoozes")) > 0: // only its last start is stored
-			runs = append(runs, a.CreatedAt)
-		case a.Status != lifecycle.Pending && a.StartedAt != 0:
-			runs = append(runs, a.StartedAt)
+		if at := firstRecord(stored, a); at != 0 {
+			runs = append(runs, at)
 		}
 	}
 	if int64(len(own)) < running.Number { // some attempts have expired
@@ -92,4 +97,20 @@ func ranBefore(history []bson.D, event lifecycle.Event, running lifecycle.Attemp
 	return slices.ContainsFunc(runs, func(at bson.DateTime) bool {
 		return at > accepted && now.Time().Sub(at.Time()) >= retention
 	})
+}
+
+// firstRecord returns the earliest time at which a run of the attempt may have left a guard's
+// record, or zero if none has.
+func firstRecord(stored bson.D, a lifecycle.Attempt) bson.DateTime {
+	snoozes := document.Integer(document.Get(stored, "snoozes"))
+	if snoozes > document.Integer(document.Get(stored, lifecycle.TrackedSnoozes)) {
+		return a.CreatedAt // an earlier release has snoozed it, and stored nothing about that run
+	}
+	if at, ok := document.Get(stored, lifecycle.GuardedAt).(bson.DateTime); ok {
+		return at
+	}
+	if a.Status == lifecycle.Pending {
+		return 0
+	}
+	return a.StartedAt
 }

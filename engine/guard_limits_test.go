@@ -137,12 +137,66 @@ func TestAGuardRefusesAnEventThatItMayHaveForgottenUntilAnOperatorInsists(t *tes
 	}
 }
 
-func TestAGuardRefusesAnEventThatWasSnoozedBeyondItsRetention(t *testing.T) {
+func TestAGuardRefusesAnEventThatWasSnoozedBeyondItsRetentionAfterItsEffect(t *testing.T) {
+	for _, inPostgres := range []bool{false, true} {
+		inGuardedGroup(t, inPostgres, func(g *guardedGroup) {
+			g.subscribe(engine.SubscribeOptions{}, time.Second, g.failFirst(engine.Snooze(75*time.Minute)))
+			g.check(guardedOrders.Publish(g.ctx, g.engine, 1))
+			g.forget()
+			g.sleep(10 * time.Minute)
+			g.expect(1, 2, idempotency.ErrTooOld)
+		})
+	}
+}
+
+func TestAGuardRunsAHandlerThatHasOnlySnoozed(t *testing.T) {
+	for _, inPostgres := range []bool{false, true} {
+		inGuardedGroup(t, inPostgres, func(g *guardedGroup) {
+			calls := 0
+			step := g.guard(func(context.Context, engine.Event[int]) error {
+				calls++
+				if calls == 1 {
+					return engine.Snooze(65 * time.Minute)
+				}
+				g.effects++
+				return nil
+			})
+			g.check(guardedOrders.Subscribe(g.ctx, g.engine, engine.SubscribeOptions{}, step))
+			g.check(guardedOrders.Publish(g.ctx, g.engine, 1))
+			g.forget()
+			if calls != 2 || g.effects != 1 {
+				g.Errorf("%d calls and %d effects, want 2 and 1", calls, g.effects)
+			}
+		})
+	}
+}
+
+func TestAGuardCountsFromTheFirstRecordAndNotFromTheFirstSnooze(t *testing.T) {
 	inGuardedGroup(t, false, func(g *guardedGroup) {
-		g.subscribe(engine.SubscribeOptions{}, time.Second, g.failFirst(engine.Snooze(65*time.Minute)))
+		step := g.guard(func(context.Context, engine.Event[int]) error {
+			g.effects++
+			return nil
+		})
+		calls := 0
+		handler := func(ctx context.Context, event engine.Event[int]) error {
+			calls++
+			if calls == 1 {
+				return engine.Snooze(62 * time.Minute)
+			}
+			if calls == 3 {
+				event.ConsumerGroup += "/email"
+			}
+			err := step(ctx, event)
+			g.results = append(g.results, err)
+			if calls == 2 {
+				return engine.Snooze(time.Minute)
+			}
+			return err
+		}
+		g.check(guardedOrders.Subscribe(g.ctx, g.engine, engine.SubscribeOptions{}, handler))
 		g.check(guardedOrders.Publish(g.ctx, g.engine, 1))
 		g.forget()
-		g.expect(1, 2, idempotency.ErrTooOld)
+		g.expect(2, 2, nil)
 	})
 }
 

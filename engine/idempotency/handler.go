@@ -37,7 +37,8 @@ const pollInterval = time.Second
 //
 // The claim is held for as long as the attempt lives. The record is kept for Config.Retention. If
 // there is none, and a handler has run for the event before that, the delivery fails with
-// [ErrTooOld]. An event that has only waited is handled at any age.
+// [ErrTooOld]. An event that has only waited, or has snoozed before its handler succeeded, is
+// handled at any age.
 //
 // An event has one key in a service. A second guarded step therefore returns an error; see
 // [engine.Event.ConsumerGroups] for a key of its own.

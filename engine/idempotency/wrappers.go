@@ -29,6 +29,9 @@ func ConsumerWorker(ctx context.Context, g *Guard, e Event, function func(contex
 	key := attempt.Key{Records: g.records(), Group: e.Group, Topic: e.Topic, Event: e.ID}
 	err = new(attempt.Step).Run(ctx, key, nil, func(ctx context.Context) (skipped bool, err error) {
 		outcome, err = consumeOnce(ctx, g, e, function)
+		if outcome.Class == Application { // a rejection is stored too
+			attempt.NoteRecord(ctx)
+		}
 		return outcome.Replayed, err
 	})
 	return outcome, err

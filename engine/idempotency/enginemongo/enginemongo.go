@@ -112,10 +112,10 @@ const retryDelay = time.Second
 //   - what a codec or an UnmarshalBSON method has decoded, except a *big.Int;
 //   - Data that holds a lock, and an event whose guards run concurrently.
 //
-// While another transaction holds the event, or MongoDB is unreachable, the attempt waits and uses
-// up no retry. It reruns after write conflicts for five minutes, which outlasts the transaction of
-// a dead worker, and after other transient errors for one minute. SubscribeOptions.Timeout bounds
-// each run of the handler, and not these waits.
+// While another transaction holds the event, or MongoDB is unreachable or sheds load, the attempt
+// waits and uses up no retry. It reruns after write conflicts for five minutes, which outlasts the
+// transaction of a dead worker, and after other transient errors for one minute.
+// SubscribeOptions.Timeout bounds each run of the handler, and not these waits.
 //
 // The guard gives up a command of its own after two minutes. The attempt then waits as above, and
 // the marker tells whether the commit was applied. Each such try doubles the limit, so a slow

@@ -18,6 +18,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/calltimeout"
 	"github.com/fencepost-sim/fencepost/internal/mongosession"
 )
@@ -70,7 +71,7 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 	lastConflict, nextReport := start, firstReport
 	for try := 0; ; try++ {
 		err := g.transact(ctx, session, event, markers, limit, run)
-		if !hasLabel(err, labelTransient) {
+		if !isTransient(err) {
 			committed = err == nil
 			return err
 		}
@@ -79,6 +80,9 @@ func (g *Guard) consume(ctx context.Context, key attempt.Key, markers []bson.D, 
 			lastConflict = now
 		}
 		switch {
+		case now-lastConflict >= abortBudget && hasLabel(err, store.LabelOverloaded):
+			return fmt.Errorf("enginemongo: no commit within %v: the server keeps refusing a command "+
+				"of the handler to shed load: %w", abortBudget, err)
 		case now-lastConflict >= abortBudget:
 			return fmt.Errorf("enginemongo: no commit within %v: the handler exceeds "+
 				"transactionLifetimeLimitSeconds or ignores a database error: %w", abortBudget, err)
@@ -116,6 +120,7 @@ func (g *Guard) transact(ctx context.Context, session *mongo.Session, event stri
 	case err == nil && !mongosession.InTransaction(session):
 		return errors.New("enginemongo: the handler must not commit or abort the transaction")
 	case err == nil && ctx.Err() == nil:
+		attempt.NoteRecord(ctx) // even a commit that fails may have been applied
 		return g.commit(ctx, session, event, limit)
 	case err == nil:
 		err = context.Cause(ctx)
@@ -131,8 +136,8 @@ func (g *Guard) abort(ctx context.Context, session *mongo.Session) {
 	}
 }
 
-// commit repeats a commit whose outcome is unknown. To start over at once would leave the
-// transaction open, and its documents locked, if the request was lost.
+// commit repeats a commit whose outcome is unknown, or that an overloaded server has refused. To
+// start over at once could leave the transaction open, and its documents locked.
 //
 // Older drivers apply the client's timeout to neither a commit nor an abort. A commit that is given
 // up may still arrive, but then its marker makes the next transaction conflict or skip the event.
@@ -143,7 +148,7 @@ func (g *Guard) commit(ctx context.Context, session *mongo.Session, event string
 		if errors.Is(err, calltimeout.ErrNoAnswer) {
 			return errGivenUp
 		}
-		if !hasLabel(err, labelUnknown) && !mongo.IsTimeout(err) {
+		if !hasLabel(err, labelUnknown) && !hasLabel(err, store.LabelOverloaded) && !mongo.IsTimeout(err) {
 			return err
 		}
 		if g.monotonic() >= deadline {
@@ -173,10 +178,16 @@ func (g *Guard) mark(ctx context.Context, id bson.D, limit time.Duration) (first
 	if errors.Is(err, calltimeout.ErrNoAnswer) {
 		return false, errGivenUp
 	}
-	if hasLabel(err, labelTransient) || mongo.IsTimeout(err) {
+	if isTransient(err) || mongo.IsTimeout(err) {
 		return false, fmt.Errorf("%w: %v", errBlocked, err)
 	}
 	return false, fmt.Errorf("enginemongo: writing the event's marker: %w", err)
+}
+
+// isTransient reports whether a new transaction may succeed. A server that sheds load need not add
+// the transient label to its refusal.
+func isTransient(err error) bool {
+	return hasLabel(err, labelTransient) || hasLabel(err, store.LabelOverloaded)
 }
 
 func hasLabel(err error, label string) bool {

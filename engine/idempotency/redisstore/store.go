@@ -2,7 +2,8 @@
 //
 //	guard, err := redisstore.Init(ctx, client, "billing", idempotency.Config{})
 //
-// The go-redis client must set ContextTimeoutEnabled.
+// The go-redis client must be a *redis.Client or a *redis.ClusterClient, and must set
+// ContextTimeoutEnabled.
 //
 // Redis provides atomic steps and a single clock, but it can lose data: recent writes in a
 // failover, everything in a flush, and arbitrary keys under an eviction policy. The guard rejects a

@@ -21,17 +21,27 @@ type Limits struct {
 	CheckRetention func(retention time.Duration) error
 }
 
+// limitedCall is one call of a handler under its limits.
+type limitedCall struct {
+	limits Limits
+
+	lock
+	hasRecord bool // see NoteRecord
+}
+
 type limitsKey struct{}
 
 // WithLimits returns a context that carries the limits.
 func WithLimits(ctx context.Context, limits Limits) context.Context {
-	return context.WithValue(ctx, limitsKey{}, limits)
+	return context.WithValue(ctx, limitsKey{}, &limitedCall{limits: limits})
 }
 
 // LimitsOf returns false if the engine has not called the handler.
 func LimitsOf(ctx context.Context) (Limits, bool) {
-	limits, ok := ctx.Value(limitsKey{}).(Limits)
-	return limits, ok
+	if call, ok := ctx.Value(limitsKey{}).(*limitedCall); ok {
+		return call.limits, true
+	}
+	return Limits{}, false
 }
 
 // CheckRetention is for a guard that has found no record of its event, and keeps records for
@@ -42,4 +52,20 @@ func CheckRetention(ctx context.Context, retention time.Duration) error {
 		return limits.CheckRetention(retention)
 	}
 	return nil
+}
+
+// NoteRecord tells the engine that a guard has found a record of the event, or may store one. A
+// snooze without such a note leaves no record that could expire, so it may last for any time.
+func NoteRecord(ctx context.Context) {
+	if call, ok := ctx.Value(limitsKey{}).(*limitedCall); ok {
+		call.locked(func() { call.hasRecord = true })
+	}
+}
+
+// HasRecord reports whether a guard has called NoteRecord in this call of the handler.
+func HasRecord(ctx context.Context) (has bool) {
+	if call, ok := ctx.Value(limitsKey{}).(*limitedCall); ok {
+		call.locked(func() { has = call.hasRecord })
+	}
+	return has
 }

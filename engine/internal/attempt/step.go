@@ -59,6 +59,9 @@ func (s *Step) Run(ctx context.Context, key Key, data any, guard func(context.Co
 	})
 	defer a.locked(func() { a.running-- })
 	skipped, err := guard(ctx)
+	if err == nil {
+		NoteRecord(ctx)
+	}
 	if skipped && err == nil && a.sharesKey(call) {
 		return fmt.Errorf("fencepost: a step has not run for event %s of topic %s, because another one has the same key; %s",
 			key.Event, key.Topic, Remedy)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lease"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
@@ -20,7 +19,7 @@ func (x *execution) record(o outcome) error {
 	case recordFailure:
 		return x.fail(o.failure)
 	case recordSnooze:
-		return x.releaseStarted(x.snooze(o.failure.Advice.Delay))
+		return x.releaseStarted(x.snooze(o.failure.Advice))
 	case releaseInterrupted:
 		return x.releaseStarted(x.sendRelease)
 	case releaseUnwanted:
@@ -133,10 +132,10 @@ func (x *execution) releaseStarted(send lease.ReleaseFunc) error {
 	return err
 }
 
-func (x *execution) snooze(delay time.Duration) lease.ReleaseFunc {
+func (x *execution) snooze(advice lifecycle.Advice) lease.ReleaseFunc {
 	return func(ctx context.Context) (held bool, err error) {
-		reply, err := x.Run(ctx, x.Commands.Snooze(x.held(), delay))
-		x.pollerHints.RetryDueIn(delay, x.topic) // it may be applied even after an error
+		reply, err := x.Run(ctx, x.Commands.Snooze(x.held(), advice.Delay, advice.Guarded))
+		x.pollerHints.RetryDueIn(advice.Delay, x.topic) // it may be applied even after an error
 		return reply.Matched > 0, err
 	}
 }

@@ -35,6 +35,16 @@ func guard(handler func() error) (failure *lifecycle.Failure) {
 // WithAdvice wraps a handler's error with the handler's retry advice.
 func WithAdvice(err error, advice lifecycle.Advice) error { return &advisedError{err, advice} }
 
+// WithGuardRecord sets Advice.Guarded if err is a snooze, and returns any other error unchanged.
+func WithGuardRecord(err error) error {
+	advice, cause := adviceOf(err)
+	if !advice.Snooze {
+		return err
+	}
+	advice.Guarded = true
+	return WithAdvice(cause, advice)
+}
+
 type advisedError struct {
 	error
 	advice lifecycle.Advice

@@ -106,11 +106,26 @@ func (c *Commands) Release(topic string, attempt Held) store.Command {
 	}
 }
 
+// The fields of an attempt that tell a guard about its snoozed runs, whose starts are not kept.
+const (
+	// GuardedAt is the start of the first snoozed run of which a guard may have a record.
+	GuardedAt = "guardedAt"
+	// TrackedSnoozes counts the snoozes that GuardedAt covers. Earlier releases count only
+	// "snoozes", so a difference means that a run is unaccounted for.
+	TrackedSnoozes = "trackedSnoozes"
+)
+
 // Snooze is Release with a later due date. To other releases, and to Pulse, the result looks like a
-// retry in its backoff.
-func (c *Commands) Snooze(attempt Held, delay time.Duration) store.Command {
-	count := bson.D{is("$add", bson.A{ifNull("snoozes", int64(0)), int64(1)})}
-	postpone := setStage(is("nextAttemptAt", nowPlus(delay)), is("snoozes", count))
+// retry in its backoff. guarded says that a guard may have a record from the run that ends.
+func (c *Commands) Snooze(attempt Held, delay time.Duration, guarded bool) store.Command {
+	increment := func(field string) bson.E {
+		return is(field, bson.D{is("$add", bson.A{ifNull(field, int64(0)), int64(1)})})
+	}
+	fields := bson.D{is("nextAttemptAt", nowPlus(delay)), increment("snoozes"), increment(TrackedSnoozes)}
+	if guarded {
+		fields = append(fields, is(GuardedAt, ifNull(GuardedAt, "$startedAt")))
+	}
+	postpone := setStage(fields...)
 	return store.Command{
 		Point: protocol.AttemptSnooze, Kind: store.Update, Collection: c.History,
 		Filter: attempt.fence(), Pipeline: append(postpone, bson.D{is("$unset", array(lockFields))}), Hint: indexID,

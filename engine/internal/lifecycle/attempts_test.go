@@ -97,12 +97,14 @@ func TestCreateClaimedEndsAtItsDeadline(t *testing.T) {
 func TestWritesOfALeaseHolder(t *testing.T) {
 	long := running.with(doc{"lockedUntil": leaseEnds + 1})
 	snoozed := func(count int64) doc {
-		changes := doc{"nextAttemptAt": now + 1000, "snoozes": count}
+		changes := doc{"nextAttemptAt": now + 1000, "snoozes": count, TrackedSnoozes: int64(1)}
 		for field := range released {
 			changes[field] = nil
 		}
 		return changes
 	}
+	dated := snoozed(1)
+	dated[GuardedAt] = now - 7
 	expiring := running.with(doc{"expiresAt": now})
 	why := Failure{Code: "code", Name: "name", Message: "$message", Stack: "stack"}
 	checkUpdates(t, []update{
@@ -114,8 +116,12 @@ func TestWritesOfALeaseHolder(t *testing.T) {
 			misses: slices.Concat(notHeld[1:], elsewhere)},
 		{name: "release a batch", command: commands.ReleaseBatch(twoIDs, "token"), target: running, changes: released,
 			also: []doc{{"_id": "b"}}, misses: notHeld},
-		{name: "snooze", command: commands.Snooze(mine, time.Second), target: running, changes: snoozed(1), misses: notHeld},
-		{name: "snooze again", command: commands.Snooze(mine, time.Second), target: running.with(doc{"snoozes": int64(4)}), changes: snoozed(5)},
+		{name: "snooze", command: commands.Snooze(mine, time.Second, false), target: running, changes: snoozed(1), misses: notHeld},
+		{name: "snooze again", command: commands.Snooze(mine, time.Second, false), target: running.with(doc{"snoozes": int64(4)}), changes: snoozed(5)},
+		{name: "snooze after a guard's record", command: commands.Snooze(mine, time.Second, true), target: running,
+			changes: dated},
+		{name: "snooze after a second record", command: commands.Snooze(mine, time.Second, true),
+			target: running.with(doc{GuardedAt: now - 99}), changes: snoozed(1)},
 		{name: "succeed", command: commands.Succeed(mine), target: expiring, changes: ended, misses: notHeld},
 		{name: "succeed in a batch", command: commands.SucceedBatch([]Held{mine, {"b", "token"}, {"c", "second"}}),
 			target: expiring, changes: ended, also: []doc{{"_id": "b"}, {"_id": "c", "lockToken": "second"}},

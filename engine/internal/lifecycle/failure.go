@@ -81,6 +81,7 @@ type Advice struct {
 	Delay     time.Duration
 	Snooze    bool // the attempt itself runs again after Delay; never stored
 	Futile    bool // it is Permanent once it has recurred; never stored
+	Guarded   bool // a guard may have a record from the run that snoozes; see GuardedAt
 }
 
 func (a Advice) fields() bson.D {

@@ -212,6 +212,7 @@ func (c *Consumer) consumeOnce(ctx context.Context, e Event, function func(ctx c
 		return 0, err
 	}
 	if !claimed {
+		attempt.NoteRecord(ctx)
 		return Duplicate, nil
 	}
 	if err := attempt.CheckRetention(ctx, c.options.Retention); err != nil {
@@ -222,6 +223,7 @@ func (c *Consumer) consumeOnce(ctx context.Context, e Event, function func(ctx c
 			return 0, retryable(err)
 		}
 	}
+	attempt.NoteRecord(ctx) // even a commit that fails may have been applied
 	if err := tx.Commit(ctx); err != nil {
 		return 0, classify(fmt.Errorf("durable: commit: %w", err))
 	}

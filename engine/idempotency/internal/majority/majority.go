@@ -2,9 +2,6 @@
 package majority
 
 import (
-	"context"
-	"fmt"
-
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
@@ -23,15 +20,4 @@ func Collection(database *mongo.Database, name string) (*mongo.Collection, error
 	return database.Collection(name, options.Collection().
 		SetWriteConcern(writeconcern.Majority()).SetReadPreference(readpref.Primary()).
 		SetRegistry(bson.NewRegistry()).SetBSONOptions(&options.BSONOptions{})), nil
-}
-
-// EnsureTTL creates the collection and its TTL index on expiresAt, unless they exist.
-func EnsureTTL(ctx context.Context, c *mongo.Collection) error {
-	_, err := c.Indexes().CreateOne(ctx, mongo.IndexModel{
-		Keys: bson.M{"expiresAt": 1}, Options: options.Index().SetExpireAfterSeconds(0),
-	})
-	if err != nil {
-		return fmt.Errorf("mongodb: creating the TTL index of %s: %w", c.Name(), err)
-	}
-	return nil
 }

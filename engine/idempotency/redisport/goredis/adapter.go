@@ -36,8 +36,25 @@ type Adapter struct {
 
 var _ redisport.Port = (*Adapter)(nil)
 
+// The kinds of client that are known to be safe. They are interfaces, so that a type that embeds a
+// *redis.Client or a *redis.ClusterClient counts too.
+type (
+	serverClient interface {
+		Options() *redis.Options
+		Conn() *redis.Conn
+	}
+	clusterClient interface {
+		Options() *redis.ClusterOptions
+		ForEachMaster(ctx context.Context, visit func(context.Context, *redis.Client) error) error
+	}
+)
+
 // New returns an adapter for client, which the caller must still close. The client must set
 // ContextTimeoutEnabled, or a hung server could block a call beyond CallTimeout.
+//
+// It must be a *redis.Client or a *redis.ClusterClient, or embed one. With a Ring or a
+// MultiDBClient, two processes can claim one key on different servers. An AutoPipeliner ignores
+// deadlines: pass the client that it was made from.
 func New(client redis.UniversalClient, options Options) (*Adapter, error) {
 	if value := reflect.ValueOf(client); client == nil || value.Kind() == reflect.Pointer && value.IsNil() {
 		return nil, &idempotency.ConfigurationError{Field: "client", Value: nil, Allowed: "a go-redis client"}
@@ -48,16 +65,17 @@ func New(client redis.UniversalClient, options Options) (*Adapter, error) {
 	if options.CallTimeout < time.Millisecond || options.CallTimeout > time.Minute {
 		return nil, &idempotency.ConfigurationError{Field: "Options.CallTimeout", Value: options.CallTimeout, Allowed: "1ms to 1m"}
 	}
-	honorsDeadlines, cluster := true, false
+	var honorsDeadlines, cluster bool
 	switch c := client.(type) {
-	case *redis.Client:
+	case serverClient:
 		honorsDeadlines = c.Options().ContextTimeoutEnabled
-	case *redis.ClusterClient:
+	case clusterClient:
 		honorsDeadlines, cluster = c.Options().ContextTimeoutEnabled, true
-	case *redis.Ring: // processes can disagree on which shards are up
+	default:
 		return nil, &idempotency.ConfigurationError{
-			Field: "client", Value: "a *redis.Ring",
-			Allowed: "a client of one server, of sentinels or of a cluster: a Ring moves keys to other shards",
+			Field: "client", Value: client,
+			Allowed: "a *redis.Client or a *redis.ClusterClient: other clients may send one key to " +
+				"different servers, or ignore deadlines",
 		}
 	}
 	if !honorsDeadlines {

@@ -305,3 +305,28 @@ func TestUnsupportedClientsAreRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyKnownKindsOfClientAreAccepted(t *testing.T) {
+	single := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", ContextTimeoutEnabled: true})
+	defer single.Close()
+	careless := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
+	defer careless.Close()
+	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"127.0.0.1:1"}, ContextTimeoutEnabled: true})
+	defer cluster.Close()
+	for name, c := range map[string]struct {
+		client   redis.UniversalClient
+		accepted bool
+	}{
+		"an embedded client":               {struct{ *redis.Client }{single}, true},
+		"an embedded cluster":              {struct{ *redis.ClusterClient }{cluster}, true},
+		"an embedded client, no deadlines": {struct{ *redis.Client }{careless}, false},
+		"a client behind an interface":     {struct{ redis.UniversalClient }{single}, false},
+		"an AutoPipeliner":                 {&redis.AutoPipeliner{}, false},
+		"a MultiDBClient":                  {&redis.MultiDBClient{}, false},
+	} {
+		_, err := goredis.New(c.client, goredis.Options{})
+		if (err == nil) != c.accepted || errors.Is(err, idempotency.ErrConfiguration) == c.accepted {
+			t.Errorf("%s: got %v, want accepted: %v", name, err, c.accepted)
+		}
+	}
+}

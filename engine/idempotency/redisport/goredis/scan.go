@@ -53,7 +53,7 @@ func (a *Adapter) masters(ctx context.Context) (found []master, err error) {
 		return nil
 	}
 	switch c := a.client.(type) {
-	case *redis.ClusterClient:
+	case clusterClient:
 		err = c.ForEachMaster(ctx, add)
 	default:
 		return []master{{"", a.client}}, nil
