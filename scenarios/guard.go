@@ -14,10 +14,10 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/engineidem"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mongodriver"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/pgsim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 

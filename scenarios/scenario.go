@@ -13,13 +13,13 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 

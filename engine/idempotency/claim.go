@@ -20,7 +20,7 @@ type Op struct {
 	// nothing to compare, or if it is not known yet.
 	Fingerprint claims.Fingerprint
 	// Remember keeps a record that the key was claimed until the guard's TTL expires, even if its
-	// owner crashes or releases it. [SagaStep] sets it for actions.
+	// owner crashes or releases it. once.SagaStep sets it for actions.
 	Remember bool
 	// Detached keeps the function running when the caller cancels. Its context keeps the caller's
 	// values, and is cancelled only when the claim ends. A client that disconnects has not undone a
@@ -29,9 +29,11 @@ type Op struct {
 	// FailOpen claims the key even if the store fails its check, and so may lose data.
 	// Config.FailOpen does the same for every operation.
 	FailOpen bool
-
-	// retained keeps the record for Config.Retention, in place of Config.TTL.
-	retained bool
+	// Retained keeps the record for Config.Retention, in place of Config.TTL.
+	Retained bool
+	// ReceiverKey, if set, is the Key that [ClaimFromContext] returns. It is for an operation that
+	// is claimed under several keys, and must show its receivers only one.
+	ReceiverKey Key
 }
 
 // Stored is the outcome of an earlier execution.
@@ -82,14 +84,14 @@ const (
 // Stored outcome of an earlier execution, or an error: an [*InFlightError], [ErrBodyMismatch],
 // [ErrOutcomeUnknown], [ErrCompensated] or [ErrUnavailable].
 //
-// Begin is for writing adapters. Applications use [Do].
+// Begin is for writing adapters. Applications use once.Do.
 func (g *Guard) Begin(ctx context.Context, op Op) (*Execution, *Stored, error) {
 	if op.Key == "" {
 		return nil, nil, &ConfigurationError{"Op.Key", op.Key, "a non-empty key"}
 	}
 	x := &Execution{
 		guard: g, claim: Claim{Key: op.Key}, caller: ctx, fingerprint: op.Fingerprint, remember: op.Remember,
-		failOpen: op.FailOpen, ttl: g.config.TTL,
+		failOpen: op.FailOpen, ttl: g.config.TTL, receiverKey: op.ReceiverKey,
 	}
 	if op.Detached { // even if the caller cancelled before the claim is sent
 		x.caller = context.WithoutCancel(ctx)
@@ -97,7 +99,7 @@ func (g *Guard) Begin(ctx context.Context, op Op) (*Execution, *Stored, error) {
 	if !g.capsHold && boundsItself(ctx, op) {
 		x.waiter = ctx
 	}
-	if op.retained {
+	if op.Retained {
 		x.ttl = g.config.Retention
 	}
 	g.host.Enter(x.begin)

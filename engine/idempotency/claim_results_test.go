@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testguard"
 )
 
 // cannedStore returns fixed results. Claim takes a minute.

@@ -28,7 +28,7 @@ var programs = []struct {
 }{
 	{"the guard alone", []string{"."}, []string{
 		"github.com/redis/", "github.com/jackc/", mongoDriver, "google.golang.org/grpc",
-		enginePath + "/idempotency/redisport", enginePath + "/idempotency/once",
+		"github.com/fencepost-sim/fencepost/internal/protocol/redisport", enginePath + "/idempotency/once",
 	}},
 	{"HTTP with Redis", []string{"./httpidem", "./redisstore", "./lease"}, []string{
 		"github.com/jackc/", "github.com/go-chi/", mongoDriver, "google.golang.org/grpc", enginePath + "/idempotency/once",

@@ -38,7 +38,7 @@ var (
 	// ErrCompensated means that a saga action arrived after its compensation.
 	ErrCompensated = errors.New("idempotency_compensated")
 	// ErrActionUnknown means that a compensation has found no record of its action, which may or
-	// may not have run. See Step.IfUnknown.
+	// may not have run. See once.Step.IfUnknown.
 	ErrActionUnknown = errors.New("idempotency_action_unknown")
 	// ErrTooOld means that a handler has run for an event so long ago that its record may have
 	// expired. The delivery fails at once. If an operator then retries it, the handler runs.

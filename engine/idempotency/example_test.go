@@ -4,9 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
@@ -61,22 +58,6 @@ func ExampleGuard_Begin() {
 	// Output:
 	// stored: true
 	// replayed: R-1
-}
-
-// A classifier decides which errors are stored and replayed. This one also stores PermissionDenied.
-func ExampleNewClassifier() {
-	classifier, err := idempotency.NewClassifier(idempotency.WithCode(codes.PermissionDenied, idempotency.Application))
-	if err != nil {
-		panic(err)
-	}
-	// To use it, set idempotency.Config.Classifier.
-	for _, code := range []codes.Code{codes.NotFound, codes.PermissionDenied, codes.Unavailable} {
-		fmt.Println(code, "is stored:", classifier.Classify(status.Error(code, "")) == idempotency.Application)
-	}
-	// Output:
-	// NotFound is stored: true
-	// PermissionDenied is stored: true
-	// Unavailable is stored: false
 }
 
 // A retry gets the stored result. Reusing the key for a different request is an error.

@@ -42,7 +42,7 @@ type Config struct {
 	// Unless it is set, it counts only from when the caller has given up, if the caller is an
 	// attempt of the engine, has a deadline, or serves a client that can hang up.
 	MaxHold time.Duration
-	// Classifier classifies the errors of guarded functions. Default: NewClassifier with no
+	// Classifier classifies the errors of guarded functions. Default: once.NewClassifier with no
 	// options.
 	Classifier Classifier
 	// Stale is the policy for claims whose lease has expired. Default Reexecute.
@@ -84,7 +84,7 @@ type Guard struct {
 	nextCheck, nextReport time.Duration
 	started               bool
 	closing               bool
-	reportedSnooze        bool // of an event that came after Shutdown
+	reportedClosed        bool // see ReportClosed
 	sweeping              bool
 	stopSweeper           context.CancelCauseFunc
 	secret                string // random prefix of this guard's token seeds
@@ -143,7 +143,7 @@ func New(config Config) (*Guard, error) {
 		config.OnError = func(err error) { logger.Error("fencepost: idempotency guard", slog.Any("error", err)) }
 	}
 	if config.Host == nil {
-		config.Host = newRealHost()
+		config.Host = host.New(host.Options{})
 	}
 	_, hasCheck := config.Store.(claims.Checker)
 	return &Guard{
@@ -276,6 +276,17 @@ func (g *Guard) Config() Config { return g.config }
 
 // Report passes a background error to Config.OnError. It is for adapters.
 func (g *Guard) Report(err error) { g.host.Enter(func() { g.report(err) }) }
+
+// ReportClosed tells Config.OnError what an adapter does with calls that come after Shutdown. Only
+// the guard's first such report is passed on.
+func (g *Guard) ReportClosed(consequence string) {
+	g.host.Enter(func() {
+		if !g.reportedClosed {
+			g.reportedClosed = true
+			g.report(fmt.Errorf("idempotency: %s: %w", consequence, ErrClosed))
+		}
+	})
+}
 
 // report is Report for a caller that is inside Host.Enter.
 func (g *Guard) report(err error) {

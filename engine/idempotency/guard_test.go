@@ -19,9 +19,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testguard"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -880,7 +880,7 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 func TestConfigurationErrorFormatsValues(t *testing.T) {
 	for want, value := range map[string]any{
 		`"world"`: idempotency.BucketScope("world"), "1h30m0s": 90 * time.Minute, "missing": nil, "-1": -1, "0.95": 0.95, "false": false,
-		`["/a" "b"]`: []string{"/a", "b"}, "of type *idemtest.Memory": &idemtest.Memory{}, "of type idempotency.Event": once.Event{},
+		`["/a" "b"]`: []string{"/a", "b"}, "of type *idemtest.Memory": &idemtest.Memory{}, "of type once.Event": once.Event{},
 	} {
 		err := &idempotency.ConfigurationError{Field: "Options.X", Value: value, Allowed: "another"}
 		if got := err.Error(); got != "idempotency: Options.X is "+want+"; it must be another" {

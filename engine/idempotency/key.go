@@ -5,7 +5,7 @@ import (
 	"encoding/hex"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/framed"
+	"github.com/fencepost-sim/fencepost/internal/protocol/framed"
 )
 
 // domainRequest separates digests of requests from all other uses of SHA-256.

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/framed"
+	"github.com/fencepost-sim/fencepost/internal/protocol/framed"
 )
 
 func TestFramingPreventsKeyCollision(t *testing.T) {

@@ -26,11 +26,11 @@ var mutants = []struct {
 		"./httpidem", "TestASuccessThatIsNotStoredKeepsItsKeyAndSaysWhy",
 	},
 	{
-		"a hang-up cancels a webhook", "wrappers.go", "d.Key(), Detached: true", "d.Key(), Detached: false",
+		"a hang-up cancels a webhook", "once/wrappers.go", "d.Key(), Detached: true", "d.Key(), Detached: false",
 		"./once", "TestACallerThatHangsUpCausesNoSecondRun",
 	},
 	{
-		"a missing record skips a compensation", "wrappers.go", "case !ran && s.IfUnknown == FailIfUnknown:",
+		"a missing record skips a compensation", "once/wrappers.go", "case !ran && s.IfUnknown == FailIfUnknown:",
 		"case !ran && s.IfUnknown == FailIfUnknown:\nreturn value, outcome, nil\ncase false:",
 		"./once", "TestACompensationRunsOrFails",
 	},
@@ -47,7 +47,7 @@ var mutants = []struct {
 		"..", "TestAClaimIsHeldAsLongAsItsAttemptLives",
 	},
 	{
-		"a changed result is stored", "do.go", "replayed); differs {", "replayed); differs && false {",
+		"a changed result is stored", "once/do.go", "replayed); differs {", "replayed); differs && false {",
 		"./once", "TestAResultThatWouldChangeIsNotStored",
 	},
 	{
@@ -59,7 +59,7 @@ var mutants = []struct {
 		"../operate", "TestABareActionInATransactionIsRefused",
 	},
 	{
-		"a guard that is shut down spends retries", "handler.go", "return g.snooze()", "return err",
+		"a guard that is shut down spends retries", "engineidem/handler.go", "return snooze(g)", "return err",
 		"..", "TestAGuardThatIsShutDownSpendsNoRetry",
 	},
 }

@@ -8,7 +8,7 @@ import (
 
 // Tombstone blocks all further claims of a key for Config.Retention, and reports whether it has
 // found the record of a claim. It returns an [*InFlightError] if the key is held. It is for
-// adapters: [SagaStep] tombstones an action before it compensates.
+// adapters: once.SagaStep tombstones an action before it compensates.
 func (g *Guard) Tombstone(ctx context.Context, key Key) (ran bool, err error) {
 	g.host.Enter(func() {
 		err = g.admit(ctx, false)

@@ -16,9 +16,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testguard"
 )
 
 // transcript is a store that logs each call with its time. Tokens are numbered in order of

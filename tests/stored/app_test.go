@@ -26,8 +26,11 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/engineidem"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/grpcidem"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/httpidem"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisstore"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 )
@@ -114,14 +117,14 @@ func (a *app) charge(context.Context) (string, error) {
 }
 
 func (a *app) do(key idempotency.Key, f func(context.Context) (string, error)) (string, error) {
-	value, _, err := idempotency.Do(a.ctx, a.guard, idempotency.Op{Key: key}, idempotency.JSON[string](), f)
+	value, _, err := once.Do(a.ctx, a.guard, idempotency.Op{Key: key}, once.JSON[string](), f)
 	return value, err
 }
 
-func (a *app) saga(step string, phase idempotency.Phase) (string, error) {
-	value, _, err := idempotency.SagaStep(a.ctx, a.guard,
-		idempotency.Step{Saga: "trip", Step: step, Phase: phase, IfUnknown: idempotency.SkipIfUnknown},
-		idempotency.JSON[string](), a.charge)
+func (a *app) saga(step string, phase once.Phase) (string, error) {
+	value, _, err := once.SagaStep(a.ctx, a.guard,
+		once.Step{Saga: "trip", Step: step, Phase: phase, IfUnknown: once.SkipIfUnknown},
+		once.JSON[string](), a.charge)
 	return value, err
 }
 
@@ -148,9 +151,9 @@ func (a *app) rpc() string {
 
 // requests makes one call of each kind, and returns the responses.
 func (a *app) requests() []string {
-	must(idempotency.Webhook(a.ctx, a.guard, idempotency.Delivery{Provider: "bank", ID: "1"},
+	must(once.Webhook(a.ctx, a.guard, once.Delivery{Provider: "bank", ID: "1"},
 		func(context.Context) error { a.effects++; return nil }))
-	handler := idempotency.Handler(a.guard, func(context.Context, engine.Event[int]) error { a.effects++; return nil })
+	handler := engineidem.Handler(a.guard, func(context.Context, engine.Event[int]) error { a.effects++; return nil })
 	check(handler(a.ctx, event("1")))
 	_, rejection := a.do("rejected", func(context.Context) (string, error) {
 		return "", status.Error(codes.NotFound, a.build)
@@ -171,7 +174,7 @@ func consume(t *testing.T, address string, ids ...string) (handled []string) {
 	defer pool.Close()
 	executor := must(durable.NewPgxExecutor(pool, durable.Options{}))
 	check(executor.Migrate(t.Context()))
-	handler := durable.PgxHandler(executor, func(_ context.Context, _ pgx.Tx, e engine.Event[int]) error {
+	handler := enginepg.PgxHandler(executor, func(_ context.Context, _ pgx.Tx, e engine.Event[int]) error {
 		handled = append(handled, e.ID)
 		return nil
 	})

@@ -9,7 +9,7 @@ import (
 )
 
 func TestPgxIsLinkedOnlyWhereItIsNeeded(t *testing.T) {
-	for folder, needs := range map[string]bool{"..": false, "../redisstore": false, "../httpidem": false, "../pgport": false, ".": true} {
+	for folder, needs := range map[string]bool{"..": false, "../redisstore": false, "../httpidem": false, "./pgconsumer": false, ".": true} {
 		out, err := exec.Command("go", "list", "-deps", folder).Output()
 		if err != nil {
 			t.Fatal(err)

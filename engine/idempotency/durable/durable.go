@@ -26,12 +26,7 @@
 // append its name to the topic, as in "orders#billing".
 package durable
 
-import (
-	"context"
-
-	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
-)
+import "github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
 
 var (
 	// ErrRetry means that the transaction hit a serialization failure or a deadlock, and can be
@@ -52,7 +47,7 @@ type (
 	Outcome = pgconsumer.Outcome
 	// Options configures a Consumer. Every field has a default.
 	Options = pgconsumer.Options
-	// Consumer consumes events through a [pgport.DB]. With pgx, use [NewPgxExecutor].
+	// Consumer is the part of an [Executor] that needs no driver.
 	Consumer = pgconsumer.Consumer
 	// SchemaError describes how the claims table differs from the expected schema. It wraps
 	// [ErrSchema].
@@ -64,17 +59,3 @@ const (
 	Consumed  = pgconsumer.Consumed  // the function ran, and its writes are committed
 	Duplicate = pgconsumer.Duplicate // the event was already consumed; the function did not run
 )
-
-// NewConsumer returns a Consumer that uses db.
-func NewConsumer(db pgport.DB, options Options) (*Consumer, error) {
-	return pgconsumer.New(db, options)
-}
-
-// Claim claims the event in the caller's transaction, so the claim holds if and only if that
-// transaction commits. It returns false if the event was already consumed.
-//
-// It returns idempotency.ErrInFlight if another transaction holds the event for longer than
-// lock_timeout, and [ErrRetry] if that transaction committed after this one's snapshot.
-func Claim(ctx context.Context, tx pgport.Executor, e Event) (claimed bool, err error) {
-	return pgconsumer.Claim(ctx, tx, e)
-}

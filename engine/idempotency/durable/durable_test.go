@@ -18,13 +18,13 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/pgtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/pgsim"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -312,7 +312,7 @@ func testManualSweep(t *testing.T, pool *pgxpool.Pool) {
 
 func consumer(t *testing.T, client pgport.DB, options durable.Options) *durable.Consumer {
 	t.Helper()
-	c, err := durable.NewConsumer(client, options)
+	c, err := pgconsumer.New(client, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -452,7 +452,7 @@ func TestMigrateIsIdempotentAndChecksSchema(t *testing.T) {
 	}
 	server, client, h := newModel()
 	server.Foreign("event_id uuid not null; key event_id")
-	c, err := durable.NewConsumer(client, durable.Options{Host: h})
+	c, err := pgconsumer.New(client, durable.Options{Host: h})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -604,7 +604,7 @@ func TestInvalidOptionsAreRejected(t *testing.T) {
 		"Retention is 1m0s": {Retention: time.Minute}, "Retention is 87841h0m0s": {Retention: tenYears + time.Hour},
 		`Isolation is "chaos"`: {Isolation: "chaos"},
 	} {
-		if _, err := durable.NewConsumer(client, o); !errors.Is(err, idempotency.ErrConfiguration) || !strings.Contains(err.Error(), want) {
+		if _, err := pgconsumer.New(client, o); !errors.Is(err, idempotency.ErrConfiguration) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
@@ -612,17 +612,17 @@ func TestInvalidOptionsAreRejected(t *testing.T) {
 		{Tries: 1, LockTimeout: time.Millisecond, Retention: time.Hour},
 		{Tries: 100, LockTimeout: time.Minute, Retention: tenYears},
 	} {
-		if _, err := durable.NewConsumer(client, o); err != nil {
+		if _, err := pgconsumer.New(client, o); err != nil {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
-	if _, err := durable.NewConsumer(nil, durable.Options{}); !errors.Is(err, idempotency.ErrConfiguration) {
+	if _, err := pgconsumer.New(nil, durable.Options{}); !errors.Is(err, idempotency.ErrConfiguration) {
 		t.Errorf("no database: %v", err)
 	}
 	if _, err := durable.NewPgxExecutor(nil, durable.Options{}); !errors.Is(err, idempotency.ErrConfiguration) {
 		t.Errorf("no pool: %v", err)
 	}
-	c, _ := durable.NewConsumer(client, durable.Options{})
+	c, _ := pgconsumer.New(client, durable.Options{})
 	if _, err := c.Consume(t.Context(), durable.Event{ID: "x"}, noop); !errors.Is(err, idempotency.ErrConfiguration) {
 		t.Errorf("no topic: %v", err)
 	}
@@ -637,11 +637,11 @@ func TestIncompleteEventErrorNamesField(t *testing.T) {
 	}{
 		{durable.Event{Topic: "orders"}, "Event.ID"},
 		{durable.Event{ID: "E1"}, "Event.Topic"},
-		{enginepg.EventOf(engine.Event[int]{ID: "E1", Topic: "orders"}), "Event.Topic"},
-		{enginepg.EventOf(engine.Event[int]{ID: "E1", ConsumerGroup: "billing"}), "Event.Topic"},
+		{pgconsumer.EventOf(engine.Event[int]{ID: "E1", Topic: "orders"}), "Event.Topic"},
+		{pgconsumer.EventOf(engine.Event[int]{ID: "E1", ConsumerGroup: "billing"}), "Event.Topic"},
 	} {
 		_, err := c.Consume(t.Context(), refused.event, write)
-		claimed, claimErr := durable.Claim(t.Context(), nil, refused.event)
+		claimed, claimErr := pgconsumer.Claim(t.Context(), nil, refused.event)
 		for _, err := range []error{err, claimErr} {
 			var configErr *idempotency.ConfigurationError
 			if !errors.As(err, &configErr) || configErr.Field != refused.field || claimed {
@@ -665,7 +665,7 @@ func (d hanging) Begin(context.Context, pgport.Isolation) (pgport.Tx, error) {
 func TestSweepFailureIsReportedExceptOnShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db, reported := hanging{unblock: make(chan bool, 1)}, 0
-		c, err := durable.NewConsumer(db, durable.Options{OnError: func(error) { reported++ }})
+		c, err := pgconsumer.New(db, durable.Options{OnError: func(error) { reported++ }})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 var errRefused = errors.New("refused")
@@ -91,7 +92,7 @@ func TestEveryDatabaseErrorIsReturned(t *testing.T) {
 			for nth := 1; ; nth++ {
 				_, client, h := newModel()
 				db := &failingOnce{DB: client}
-				c, err := durable.NewConsumer(db, durable.Options{Host: h})
+				c, err := pgconsumer.New(db, durable.Options{Host: h})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -15,16 +15,17 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/pgsim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 var delivered = engine.Event[string]{ID: "E1", Topic: "orders", ConsumerGroup: "billing", Attempt: 2}
 
 // counting returns a handler that writes an effect and counts its calls.
 func counting(c *durable.Consumer, calls *int) engine.Handler[string] {
-	return enginepg.Handler(c, func(ctx context.Context, tx pgport.Tx, _ engine.Event[string]) error {
+	return pgconsumer.Handler(c, func(ctx context.Context, tx pgport.Tx, _ engine.Event[string]) error {
 		*calls++
 		return write(ctx, tx)
 	})
@@ -39,7 +40,7 @@ func TestAttemptWaitsForOpenTransaction(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if claimed, err := durable.Claim(t.Context(), holder, enginepg.EventOf(delivered)); err != nil || !claimed {
+			if claimed, err := pgconsumer.Claim(t.Context(), holder, pgconsumer.EventOf(delivered)); err != nil || !claimed {
 				t.Fatal(claimed, err)
 			}
 			ended := make(chan error)
@@ -107,7 +108,7 @@ func TestBackgroundErrorsAreLogged(t *testing.T) {
 
 func TestPermanentServerErrorFailsAttempt(t *testing.T) {
 	_, client, h := newModel()
-	c, err := durable.NewConsumer(client, durable.Options{Host: h}) // not migrated
+	c, err := pgconsumer.New(client, durable.Options{Host: h}) // not migrated
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +140,7 @@ func TestAttemptWaitsOutTransientServerErrors(t *testing.T) {
 			_, client, h := newModel()
 			consumer(t, client, durable.Options{Host: h}) // creates the table
 			server := &rejectingDB{client, code, 2}
-			c, err := durable.NewConsumer(server, durable.Options{Host: h})
+			c, err := pgconsumer.New(server, durable.Options{Host: h})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -186,7 +187,7 @@ func TestOldOrIncompleteEventFailsImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, client, h := newModel()
 		c := consumer(t, client, durable.Options{Host: h, RefuseOlder: true})
-		handler := enginepg.Handler(c, func(context.Context, pgport.Tx, engine.Event[string]) error { return nil })
+		handler := pgconsumer.Handler(c, func(context.Context, pgport.Tx, engine.Event[string]) error { return nil })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		start, days := time.Now(), 24*time.Hour

@@ -13,7 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 // Execer executes SQL. A pgx pool, connection or transaction implements it.
@@ -44,7 +44,7 @@ func NewPgxExecutor(pool *pgxpool.Pool, options Options) (*Executor, error) {
 	if pool == nil {
 		return nil, &idempotency.ConfigurationError{Field: "pool", Value: nil, Allowed: "a pgx pool"}
 	}
-	consumer, err := NewConsumer(Port(pool), options)
+	consumer, err := pgconsumer.New(pgxDB{pool}, options)
 	if err != nil {
 		return nil, err
 	}
@@ -90,11 +90,16 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool) error {
 	return x.Migrate(ctx)
 }
 
-// ClaimEvent is like [Claim], for a pgx transaction. On a pool or connection with no open
-// transaction the claim commits immediately, with the risks of
+// ClaimEvent claims the event in the caller's transaction, so the claim holds if and only if that
+// transaction commits. It returns false if the event was already consumed.
+//
+// It returns idempotency.ErrInFlight if another transaction holds the event for longer than
+// lock_timeout, and [ErrRetry] if that transaction committed after this one's snapshot.
+//
+// On a pool or connection with no open transaction the claim commits immediately, with the risks of
 // [pgconsumer.Consumer.ConsumeAtMostOnce].
 func ClaimEvent(ctx context.Context, tx Execer, e Event) (claimed bool, err error) {
-	return Claim(ctx, pgxExecutor{tx}, e)
+	return pgconsumer.Claim(ctx, pgxExecutor{tx}, e)
 }
 
 // Sweep deletes up to batch claims older than olderThan, and returns how many it deleted.
@@ -102,9 +107,7 @@ func Sweep(ctx context.Context, db Execer, olderThan time.Duration, batch int) (
 	return pgconsumer.Sweep(ctx, pgxExecutor{db}, olderThan, batch)
 }
 
-// Port adapts a pgx pool to [pgport.DB].
-func Port(pool *pgxpool.Pool) pgport.DB { return pgxDB{pool} }
-
+// pgxDB adapts a pgx pool to pgport.DB.
 type pgxDB struct{ pool *pgxpool.Pool }
 
 // Address is the same for pools whose settings lead to one table of claims.
@@ -132,6 +135,10 @@ type pgxTx struct {
 	pgxExecutor
 	pgx.Tx
 }
+
+// WithPgx calls function with the driver's transaction. It converts a server error, so that the
+// consumer recognizes a serialization failure. Package enginepg calls it.
+func (t *pgxTx) WithPgx(function func(pgx.Tx) error) error { return serverError(function(t.Tx)) }
 
 func (t *pgxTx) Exec(ctx context.Context, statement *pgport.Statement, args ...any) (rows int64, err error) {
 	err = t.runStatement(ctx, statement, func(ctx context.Context) (err error) {

@@ -9,8 +9,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 const (

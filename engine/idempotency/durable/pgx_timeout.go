@@ -12,8 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/internal/calltimeout"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 // probeTimeout bounds the question whether a statement still runs.

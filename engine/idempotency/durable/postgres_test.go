@@ -17,9 +17,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/pgtest"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/pgsim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testserver"
 )
 

@@ -6,7 +6,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testguard"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -16,22 +16,37 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
-// EventOf identifies an event for its consumer group. See [durable.EventOf].
-func EventOf[T any](event engine.Event[T]) durable.Event { return durable.EventOf(event) }
-
-// Handler commits the event's claim and the handler's writes in one transaction. See
-// [durable.Handler].
-func Handler[T any](c *durable.Consumer,
-	handler func(ctx context.Context, tx pgport.Tx, event engine.Event[T]) error) engine.Handler[T] {
-	return durable.Handler(c, handler)
+// pgxTransaction is the transaction of a durable.Executor.
+type pgxTransaction interface {
+	WithPgx(function func(pgx.Tx) error) error
 }
 
-// PgxHandler is like [Handler], but passes a pgx transaction.
+// PgxHandler returns an engine handler that commits the event's claim and handler's writes in one
+// transaction. The writes happen exactly once per delivered event and consumer group.
+//
+// An attempt waits while another attempt's transaction is open or PostgreSQL is unreachable. Once
+// handler has been called, the attempt returns the error of [durable.Executor.Consume].
+//
+// A rerun after a serialization failure gets the engine's event as it was before the first run;
+// enginemongo.Handler has the limits. A second handler on the same table returns an error;
+// see [engine.Event.ConsumerGroups] for a claim of its own.
+//
+// PgxHandler panics with an [*idempotency.ConfigurationError] if x or handler is nil.
 func PgxHandler[T any](x *durable.Executor,
 	handler func(ctx context.Context, tx pgx.Tx, event engine.Event[T]) error) engine.Handler[T] {
-	return durable.PgxHandler(x, handler)
+	switch {
+	case x == nil:
+		panic(&idempotency.ConfigurationError{Field: "executor", Allowed: "an executor from durable.NewPgxExecutor"})
+	case handler == nil:
+		panic(&idempotency.ConfigurationError{Field: "handler", Allowed: "a handler"})
+	}
+	return pgconsumer.Handler(x.Consumer, func(ctx context.Context, tx pgport.Tx, event engine.Event[T]) error {
+		return tx.(pgxTransaction).WithPgx(func(tx pgx.Tx) error { return handler(ctx, tx, event) })
+	})
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 func TestNilArgumentsPanic(t *testing.T) {
@@ -20,8 +21,8 @@ func TestNilArgumentsPanic(t *testing.T) {
 		field string
 		mount func()
 	}{
-		"no consumer":    {"consumer", func() { enginepg.Handler(nil, func(context.Context, pgport.Tx, event) error { return nil }) }},
-		"no handler":     {"handler", func() { enginepg.Handler[string](&durable.Consumer{}, nil) }},
+		"no consumer":    {"consumer", func() { pgconsumer.Handler(nil, func(context.Context, pgport.Tx, event) error { return nil }) }},
+		"no handler":     {"handler", func() { pgconsumer.Handler[string](&durable.Consumer{}, nil) }},
 		"no executor":    {"executor", func() { enginepg.PgxHandler(nil, func(context.Context, pgx.Tx, event) error { return nil }) }},
 		"no pgx handler": {"handler", func() { enginepg.PgxHandler[string](&durable.Executor{}, nil) }},
 	} {
@@ -40,7 +41,7 @@ func TestNilArgumentsPanic(t *testing.T) {
 // If the stored identity changed, events handled before a deploy would be handled again.
 func TestStoredEventIdentityIsStable(t *testing.T) {
 	published := time.Unix(1, 0)
-	got := enginepg.EventOf(engine.Event[int]{ID: "E1", Topic: "orders", ConsumerGroup: "billing", CreatedAt: published})
+	got := pgconsumer.EventOf(engine.Event[int]{ID: "E1", Topic: "orders", ConsumerGroup: "billing", CreatedAt: published})
 	if want := (durable.Event{ID: "E1", Topic: "orders#billing", Time: published}); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}

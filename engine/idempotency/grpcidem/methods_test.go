@@ -11,7 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/grpcidem"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testguard"
 )
 
 func TestAMethodThatGeneratedCodeDoesNotHaveIsRefused(t *testing.T) {

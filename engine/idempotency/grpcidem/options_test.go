@@ -18,7 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/grpcidem"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testguard"
 )
 
 func newGuard(t *testing.T, config idempotency.Config) *idempotency.Guard {

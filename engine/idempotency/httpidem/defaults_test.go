@@ -18,7 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/httpidem"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testguard"
 )
 
 func TestASuccessThatIsNotStoredKeepsItsKeyAndSaysWhy(t *testing.T) {

@@ -25,8 +25,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport/goredis"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 var (

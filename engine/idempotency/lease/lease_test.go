@@ -16,8 +16,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/lease"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/lease"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testguard"
 )
 
 // transcript is a port that logs each call with its time.

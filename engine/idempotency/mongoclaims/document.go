@@ -17,7 +17,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/framed"
+	"github.com/fencepost-sim/fencepost/internal/protocol/framed"
 	"github.com/fencepost-sim/fencepost/internal/protocol/record"
 )
 

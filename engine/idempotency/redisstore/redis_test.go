@@ -21,11 +21,11 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport/goredis"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisstore"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testguard"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testserver"
 )
 

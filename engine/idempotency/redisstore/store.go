@@ -17,8 +17,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport/goredis"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 // Store keeps claims in Redis, under the key prefix "idem:SERVICE:".

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport/goredis"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redistest"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 // After the server's clock jumps back an hour, a crashed owner's key is free one lease after the

@@ -198,5 +198,5 @@ func fileOf(frame runtime.Frame) (file string, shown bool) {
 // forwardingPackages are the engine's packages that only pass commands on.
 var forwardingPackages = []string{
 	"engine/host", "engine/store", "engine/store/mongostore", "engine/internal/process",
-	"engine/idempotency/redisport", "engine/idempotency/pgport",
+	"internal/protocol/redisport", "internal/protocol/pgport",
 }

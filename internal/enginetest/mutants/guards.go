@@ -8,14 +8,14 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/pgsim"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim/holes"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/eventclaim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -277,9 +277,11 @@ func runGuarded(
 	ctx context.Context, g *idempotency.Guard, event engine.Event[scenarios.Order],
 	handler engine.Handler[scenarios.Order],
 ) error {
-	key := once.Event{Group: event.ConsumerGroup, Topic: event.Topic, ID: event.ID}
-	_, err := once.ConsumerWorker(ctx, g, key, func(ctx context.Context) error { return handler(ctx, event) })
-	return err
+	op, err := eventclaim.Op(event.ConsumerGroup, event.Topic, event.ID)
+	if err != nil {
+		return err
+	}
+	return eventclaim.Run(ctx, g, op, func(ctx context.Context) error { return handler(ctx, event) })
 }
 
 func failOnInFlight(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine.Handler[scenarios.Order] {
@@ -316,7 +318,7 @@ func lateSuccess(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) 
 		if failure == nil {
 			return nil
 		}
-		key := once.Event{Group: event.ConsumerGroup, Topic: event.Topic, ID: event.ID}.Key()
+		key := eventclaim.Key(event.ConsumerGroup, event.Topic, event.ID)
 		if x, _, err := g.Begin(ctx, idempotency.Op{Key: key}); err == nil {
 			_ = x.Complete(ctx, "", claims.Result{Kind: claims.Success})
 		}
@@ -337,7 +339,7 @@ func runAnyway(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) en
 // replyFirst returns before a background task stores the outcome.
 func replyFirst(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine.Handler[scenarios.Order] {
 	return func(ctx context.Context, event engine.Event[scenarios.Order]) error {
-		key := once.Event{Group: event.ConsumerGroup, Topic: event.Topic, ID: event.ID}.Key()
+		key := eventclaim.Key(event.ConsumerGroup, event.Topic, event.ID)
 		x, stored, err := g.Begin(ctx, idempotency.Op{Key: key})
 		if err != nil || stored != nil {
 			return err

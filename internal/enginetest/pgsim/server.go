@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 // Effect is the business write of tests and simulations. It inserts a row for the key $1 into a

@@ -10,8 +10,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/pgsim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

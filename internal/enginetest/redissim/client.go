@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 // Fault is a fault injected into one round trip.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/internal/protocol/record"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 // Options configures a Server.

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

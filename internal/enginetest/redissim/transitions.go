@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/internal/protocol/record"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 // transitions model the scripts, by name.

@@ -24,8 +24,7 @@ const module = "github.com/fencepost-sim/fencepost"
 var deterministic = []string{
 	"engine", "engine/store", "engine/internal/...", "engine/operate",
 	"engine/idempotency", "engine/idempotency/claims", "engine/idempotency/durable", "engine/idempotency/engineidem",
-	"engine/idempotency/enginepg", "engine/idempotency/internal/framed", "engine/idempotency/lease",
-	"engine/idempotency/once", "engine/idempotency/pgport", "internal/protocol/record", "engine/idempotency/redisport",
+	"engine/idempotency/enginepg", "engine/idempotency/lease", "engine/idempotency/once",
 	"engine/idempotency/durable/pgconsumer",
 	"faults", "sim", "internal/enginetest/port", "internal/enginetest/journal", "internal/backend/mongo/mongosim/...", "internal/enginetest/redissim/...", "internal/enginetest/pgsim",
 	"scenarios", "internal/enginetest/calls", "properties", "internal/enginetest/mutants", "internal/core/world", "internal/core/journal",

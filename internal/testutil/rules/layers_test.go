@@ -153,6 +153,25 @@ func TestTheEngineImportsNothingOfTheHarness(t *testing.T) {
 	}
 }
 
+// Only once, which classifies errors by their gRPC code, and grpcidem need gRPC and protobuf.
+func TestOtherGuardsLinkNeitherGRPCNorProtobuf(t *testing.T) {
+	arguments := []string{"list", "-deps", "./engine/idempotency"}
+	for _, name := range []string{"httpidem", "engineidem", "enginemongo", "enginepg", "redisstore", "mongoclaims", "lease"} {
+		arguments = append(arguments, "./engine/idempotency/"+name)
+	}
+	list := exec.Command("go", arguments...)
+	list.Dir, list.Stderr = "../../..", t.Output()
+	out, err := list.Output()
+	if err != nil || len(out) == 0 {
+		t.Fatalf("go list printed %q: %v", out, err)
+	}
+	for path := range strings.FieldsSeq(string(out)) {
+		if strings.HasPrefix(path, "google.golang.org/") {
+			t.Errorf("a guard links %s", path)
+		}
+	}
+}
+
 // A user's go mod tidy loads what the user's packages import, under every build tag, and then what
 // the tests of all those import. It fails if the user has pinned a version that lacks one package.
 func TestTidyingNeedsOnlyPackagesThatOldVersionsHave(t *testing.T) {

@@ -23,6 +23,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/lease"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/mongoclaims"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisstore"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
@@ -190,7 +191,7 @@ func claimGuardApp(w *simtest.World, open guardOpener) patientApp {
 			return err
 		})
 		caller.deliver(func(end func() error) error {
-			_, _, err := idempotency.Do(ctx, guard, idempotency.Op{Key: "1"}, idempotency.JSON[int](), func(context.Context) (int, error) {
+			_, _, err := once.Do(ctx, guard, idempotency.Op{Key: "1"}, once.JSON[int](), func(context.Context) (int, error) {
 				if err := end(); err != nil {
 					return 0, err
 				}

@@ -26,9 +26,10 @@ import (
 
 // defaultPackages are those that simulated runs go through.
 var defaultPackages = []string{
-	module + "engine", module + "engine/idempotency", module + "engine/idempotency/once",
+	module + "engine", module + "engine/idempotency", module + "engine/idempotency/engineidem",
 	module + "engine/idempotency/durable", module + "engine/idempotency/durable/pgconsumer",
-	module + "internal/protocol/record", module + "engine/idempotency/redisport", module + "engine/internal/...",
+	module + "internal/protocol/eventclaim", module + "internal/protocol/record",
+	module + "internal/protocol/redisport", module + "engine/internal/...",
 }
 
 const module = "github.com/fencepost-sim/fencepost/"

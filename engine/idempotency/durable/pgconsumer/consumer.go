@@ -1,5 +1,5 @@
-// Package pgconsumer is the part of package durable that needs no driver. It is the guards' own;
-// users want package durable, whose types are aliases of these.
+// Package pgconsumer is the part of package durable that needs no driver. The types of durable
+// are aliases of these, and a program imports this package only for [EventOf].
 //
 // It stands apart so that a test in the simulator does not compile pgx.
 package pgconsumer
@@ -14,9 +14,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 var (
@@ -84,7 +84,8 @@ type Options struct {
 	// before it fails with idempotency.ErrInFlight. A waiting claim holds a connection. The
 	// function's own statements keep the database's lock_timeout. Default 1 s, at most 1 minute.
 	LockTimeout time.Duration
-	// Isolation is the isolation level of the transactions. Default: the database's.
+	// Isolation is the isolation level of the transactions: "read committed", "repeatable read" or
+	// "serializable". Default: the database's.
 	Isolation pgport.Isolation
 	// Tries is the maximum number of attempts at a transaction that hits a serialization failure or
 	// a deadlock. Default 3.
@@ -243,7 +244,7 @@ func (c *Consumer) claim(ctx context.Context, tx pgport.Tx, e Event) (claimed bo
 	})
 }
 
-// Claim implements durable.Claim.
+// Claim is the part of durable.ClaimEvent that needs no driver.
 func Claim(ctx context.Context, tx pgport.Executor, e Event) (claimed bool, err error) {
 	if err := e.check(); err != nil {
 		return false, err

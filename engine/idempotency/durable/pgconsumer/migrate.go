@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 // SchemaError describes how the claims table differs from the expected schema. Migrate never alters

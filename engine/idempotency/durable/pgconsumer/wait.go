@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 // consumeWaiting implements Event.Wait. It retries until function has been called, the event is a

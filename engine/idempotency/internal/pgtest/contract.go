@@ -15,7 +15,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
+	"github.com/fencepost-sim/fencepost/internal/protocol/pgport"
 )
 
 // Subject is a database under test. It must not have the claims table yet.
@@ -49,7 +50,7 @@ type fixture struct {
 func (f *fixture) newConsumer(options durable.Options) *durable.Consumer {
 	f.Helper()
 	options.Host = f.Host
-	c, err := durable.NewConsumer(f.DB, options)
+	c, err := pgconsumer.New(f.DB, options)
 	f.must(err)
 	return c
 }
@@ -73,7 +74,7 @@ func (f *fixture) begin(isolation pgport.Isolation) pgport.Tx {
 
 func (f *fixture) wantClaim(tx pgport.Tx, e durable.Event, want bool) {
 	f.Helper()
-	if claimed, err := durable.Claim(f.Context(), tx, e); err != nil || claimed != want {
+	if claimed, err := pgconsumer.Claim(f.Context(), tx, e); err != nil || claimed != want {
 		f.Fatalf("claim of %v: %v, %v; want %v", e, claimed, err, want)
 	}
 }
@@ -167,10 +168,10 @@ var contract = []struct {
 		second := f.begin("")
 		_, err := second.Text(f.Context(), pgport.LockTimeout, "30")
 		f.must(err)
-		if _, err := durable.Claim(f.Context(), second, event); !errors.Is(err, idempotency.ErrInFlight) {
+		if _, err := pgconsumer.Claim(f.Context(), second, event); !errors.Is(err, idempotency.ErrInFlight) {
 			f.Fatalf("got %v", err)
 		}
-		if _, err := durable.Claim(f.Context(), second, event); !pgport.HasCode(err, pgport.InFailedTransaction) {
+		if _, err := pgconsumer.Claim(f.Context(), second, event); !pgport.HasCode(err, pgport.InFailedTransaction) {
 			f.Errorf("the failed transaction goes on: %v", err)
 		}
 		if err := second.Commit(f.Context()); err == nil || errors.Is(err, pgport.ErrUnknownOutcome) {
@@ -184,7 +185,7 @@ var contract = []struct {
 			f.wantClaim(holder, e, true)
 			claimed := make(chan bool)
 			go func() {
-				got, err := durable.Claim(f.Context(), second, e)
+				got, err := pgconsumer.Claim(f.Context(), second, e)
 				if err != nil {
 					f.Error(err)
 				}
@@ -209,7 +210,7 @@ var contract = []struct {
 			f.must(err)
 			f.wantClaim(first, e, true)
 			f.must(first.Commit(f.Context()))
-			if _, err := durable.Claim(f.Context(), late, e); !errors.Is(err, durable.ErrRetry) {
+			if _, err := pgconsumer.Claim(f.Context(), late, e); !errors.Is(err, durable.ErrRetry) {
 				f.Errorf("%s: got %v", isolation, err)
 			}
 			f.wantClaim(f.begin(isolation), e, false) // its snapshot shows the row
@@ -222,7 +223,7 @@ var contract = []struct {
 		f.wantClaim(other, b, true)
 		results := make(chan error, 2)
 		finish := func(tx pgport.Tx, e durable.Event) {
-			_, err := durable.Claim(f.Context(), tx, e)
+			_, err := pgconsumer.Claim(f.Context(), tx, e)
 			_ = tx.Rollback(f.Context()) // unblocks the other transaction
 			results <- err
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport/goredis"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 // server is a hook that replies to commands without a network, and logs one line per round trip.

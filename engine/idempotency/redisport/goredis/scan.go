@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 // position is a scan cursor: a master, its run_id, and its SCAN cursor. A SCAN cursor is valid only

@@ -6,9 +6,9 @@ package holes
 import (
 	"time"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
 	"github.com/fencepost-sim/fencepost/internal/protocol/record"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
 )
 
 // Hole is a mutant of a script. The zero value changes nothing.

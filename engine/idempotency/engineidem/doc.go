@@ -15,14 +15,3 @@
 //
 // A router may build another Event for a guarded handler, as long as it passes on its context.
 package engineidem
-
-import (
-	"github.com/fencepost-sim/fencepost/engine"
-	"github.com/fencepost-sim/fencepost/engine/idempotency"
-)
-
-// Handler skips an event for which the handler has already returned nil in this consumer group.
-// After an error or a crash the handler runs again. See [idempotency.Handler].
-func Handler[T any](g *idempotency.Guard, handler engine.Handler[T]) engine.Handler[T] {
-	return idempotency.Handler(g, handler)
-}

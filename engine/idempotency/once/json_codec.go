@@ -1,4 +1,4 @@
-package idempotency
+package once
 
 // The codec of results that uses encoding/json.
 

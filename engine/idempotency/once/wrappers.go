@@ -1,12 +1,14 @@
-package idempotency
+package once
 
 import (
 	"context"
 	"errors"
 	"fmt"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/framed"
+	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
+	"github.com/fencepost-sim/fencepost/internal/protocol/eventclaim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/framed"
 )
 
 // Event identifies one event for one consumer group.
@@ -17,19 +19,21 @@ type Event struct {
 }
 
 // Key returns the event's key, which is the same in every replica and attempt.
-func (e Event) Key() Key {
-	return Key("evt:" + framed.Digest("fencepost.idempotency.event.v1", e.Group, e.Topic, e.ID))
+func (e Event) Key() idempotency.Key {
+	return eventclaim.Key(e.Group, e.Topic, e.ID)
 }
 
 // ConsumerWorker runs function once per event and consumer group. For a duplicate it returns nil,
 // so that the caller acknowledges it, or the stored [*ReplayedRejection]. See [Do] for other
 // errors. In a handler of the engine, a second call for one event returns an error, since it would
 // be taken for a duplicate.
-func ConsumerWorker(ctx context.Context, g *Guard, e Event, function func(context.Context) error) (outcome Outcome, err error) {
-	key := attempt.Key{Records: g.records(), Group: e.Group, Topic: e.Topic, Event: e.ID}
+func ConsumerWorker(
+	ctx context.Context, g *idempotency.Guard, e Event, function func(context.Context) error,
+) (outcome Outcome, err error) {
+	key := attempt.Key{Records: eventclaim.Records(g), Group: e.Group, Topic: e.Topic, Event: e.ID}
 	err = new(attempt.Step).Run(ctx, key, nil, func(ctx context.Context) (skipped bool, err error) {
 		outcome, err = consumeOnce(ctx, g, e, function)
-		if outcome.Class == Application { // a rejection is stored too
+		if outcome.Class == idempotency.Application { // a rejection is stored too
 			attempt.NoteRecord(ctx)
 		}
 		return outcome.Replayed, err
@@ -37,19 +41,18 @@ func ConsumerWorker(ctx context.Context, g *Guard, e Event, function func(contex
 	return outcome, err
 }
 
-func consumeOnce(ctx context.Context, g *Guard, e Event, function func(context.Context) error) (Outcome, error) {
-	for _, field := range []struct{ name, value string }{{"Event.Group", e.Group}, {"Event.Topic", e.Topic}, {"Event.ID", e.ID}} {
-		if field.value == "" {
-			return Outcome{}, &ConfigurationError{Field: field.name, Value: field.value, Allowed: "a non-empty string"}
-		}
+func consumeOnce(ctx context.Context, g *idempotency.Guard, e Event, function func(context.Context) error) (Outcome, error) {
+	op, err := eventclaim.Op(e.Group, e.Topic, e.ID)
+	if err != nil {
+		return Outcome{}, err
 	}
-	return run(ctx, g, Op{Key: e.Key(), retained: true}, function)
+	return run(ctx, g, op, function)
 }
 
 // run is Do for functions without a result.
-func run(ctx context.Context, g *Guard, op Op, function func(context.Context) error) (Outcome, error) {
+func run(ctx context.Context, g *idempotency.Guard, op idempotency.Op, function func(context.Context) error) (Outcome, error) {
 	if function == nil {
-		return Outcome{}, &ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
+		return Outcome{}, &idempotency.ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
 	}
 	_, outcome, err := Do(ctx, g, op, noResultCodec{}, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, function(ctx)
@@ -67,19 +70,19 @@ type Delivery struct {
 }
 
 // Key returns the delivery's key.
-func (d Delivery) Key() Key {
-	return Key("hook:" + framed.Digest("fencepost.idempotency.webhook.v1", d.Provider, d.ID))
+func (d Delivery) Key() idempotency.Key {
+	return idempotency.Key("hook:" + framed.Digest("fencepost.idempotency.webhook.v1", d.Provider, d.ID))
 }
 
 // Webhook runs function once per provider and delivery ID. See [Do] for its errors. The function
 // goes on if ctx is cancelled, as when the provider hangs up: set its deadlines inside it.
-func Webhook(ctx context.Context, g *Guard, d Delivery, function func(context.Context) error) (Outcome, error) {
+func Webhook(ctx context.Context, g *idempotency.Guard, d Delivery, function func(context.Context) error) (Outcome, error) {
 	for _, field := range []struct{ name, value string }{{"Delivery.Provider", d.Provider}, {"Delivery.ID", d.ID}} {
 		if field.value == "" {
-			return Outcome{}, &ConfigurationError{Field: field.name, Value: field.value, Allowed: "a non-empty string"}
+			return Outcome{}, &idempotency.ConfigurationError{Field: field.name, Value: field.value, Allowed: "a non-empty string"}
 		}
 	}
-	outcome, err := run(ctx, g, Op{Key: d.Key(), Detached: true, retained: true}, function)
+	outcome, err := run(ctx, g, idempotency.Op{Key: d.Key(), Detached: true, Retained: true}, function)
 	var rejected *ReplayedRejection
 	if d.AcknowledgeRejections && errors.As(err, &rejected) && outcome.Replayed {
 		err = nil
@@ -111,8 +114,8 @@ type Step struct {
 type UnknownPolicy uint8
 
 const (
-	// FailIfUnknown returns [ErrActionUnknown]. Find out whether the action ran, and repeat the
-	// call with one of the other policies.
+	// FailIfUnknown returns [idempotency.ErrActionUnknown]. Find out whether the action ran, and
+	// repeat the call with one of the other policies.
 	FailIfUnknown UnknownPolicy = iota
 	// RunIfUnknown runs the compensation. Use it if that checks whether there is anything to undo.
 	RunIfUnknown
@@ -121,21 +124,21 @@ const (
 )
 
 // Key returns the step's key. All keys of a saga hash to the same Redis Cluster slot.
-func (s Step) Key() Key {
+func (s Step) Key() idempotency.Key {
 	const domain = "fencepost.idempotency.saga.v1"
-	return Key(fmt.Sprintf("saga:{%s}:%s", framed.Digest(domain, s.Saga)[:32], framed.Digest(domain, s.Saga, s.Step, string(s.Phase))))
+	return idempotency.Key(fmt.Sprintf("saga:{%s}:%s", framed.Digest(domain, s.Saga)[:32], framed.Digest(domain, s.Saga, s.Step, string(s.Phase))))
 }
 
 func (s Step) check() error {
 	switch {
 	case s.Saga == "":
-		return &ConfigurationError{Field: "Step.Saga", Value: s.Saga, Allowed: "a non-empty string"}
+		return &idempotency.ConfigurationError{Field: "Step.Saga", Value: s.Saga, Allowed: "a non-empty string"}
 	case s.Step == "":
-		return &ConfigurationError{Field: "Step.Step", Value: s.Step, Allowed: "a non-empty string"}
+		return &idempotency.ConfigurationError{Field: "Step.Step", Value: s.Step, Allowed: "a non-empty string"}
 	case s.Phase != Action && s.Phase != Compensate:
-		return &ConfigurationError{Field: "Step.Phase", Value: s.Phase, Allowed: "Action or Compensate"}
+		return &idempotency.ConfigurationError{Field: "Step.Phase", Value: s.Phase, Allowed: "Action or Compensate"}
 	case s.IfUnknown > SkipIfUnknown:
-		return &ConfigurationError{Field: "Step.IfUnknown", Value: s.IfUnknown, Allowed: "FailIfUnknown, RunIfUnknown or SkipIfUnknown"}
+		return &idempotency.ConfigurationError{Field: "Step.IfUnknown", Value: s.IfUnknown, Allowed: "FailIfUnknown, RunIfUnknown or SkipIfUnknown"}
 	}
 	return nil
 }
@@ -143,17 +146,17 @@ func (s Step) check() error {
 // SagaStep runs the action or the compensation of a saga step once.
 //
 // A compensation first tombstones its action, so an action that arrives later gets
-// [ErrCompensated]. If the action is running, the compensation gets an [*InFlightError] and should
-// be retried. Without a record of the action or of its own outcome, it gets [ErrActionUnknown]; see
-// Step.IfUnknown.
+// [idempotency.ErrCompensated]. If the action is running, the compensation gets an
+// [*idempotency.InFlightError] and should be retried. Without a record of the action or of its own
+// outcome, it gets [idempotency.ErrActionUnknown]; see Step.IfUnknown.
 //
 // An action counts as started once it is claimed, even if it then crashed or failed with a
-// [Transport] error. The compensation must find out whether there is anything to undo.
+// [idempotency.Transport] error. The compensation must find out whether there is anything to undo.
 //
 // Records are kept for Config.Retention. Actions never run without the store, even under
 // Config.FailOpen. The function goes on if ctx is cancelled: set its deadlines inside it.
 func SagaStep[T any](
-	ctx context.Context, g *Guard, s Step, codec Codec[T], function func(context.Context) (T, error),
+	ctx context.Context, g *idempotency.Guard, s Step, codec Codec[T], function func(context.Context) (T, error),
 ) (value T, outcome Outcome, err error) {
 	if err := s.check(); err != nil {
 		return value, outcome, err
@@ -170,16 +173,16 @@ func SagaStep[T any](
 		case !ran && s.IfUnknown == FailIfUnknown:
 			return replayCompensation(ctx, g, s, codec)
 		case !ran && s.IfUnknown == SkipIfUnknown:
-			return value, Outcome{Replayed: true, Stored: true, Class: Succeeded}, nil
+			return value, Outcome{Replayed: true, Stored: true, Class: idempotency.Succeeded}, nil
 		}
 	}
-	return Do(ctx, g, Op{Key: s.Key(), Remember: s.Phase == Action, Detached: true, retained: true}, codec, function)
+	return Do(ctx, g, idempotency.Op{Key: s.Key(), Remember: s.Phase == Action, Detached: true, Retained: true}, codec, function)
 }
 
 // replayCompensation returns the stored outcome of a compensation whose action is unknown, or else
 // ErrActionUnknown. There is one if an earlier call has set RunIfUnknown.
-func replayCompensation[T any](ctx context.Context, g *Guard, s Step, codec Codec[T]) (value T, outcome Outcome, err error) {
-	execution, stored, err := g.Begin(ctx, Op{Key: s.Key(), Detached: true, retained: true})
+func replayCompensation[T any](ctx context.Context, g *idempotency.Guard, s Step, codec Codec[T]) (value T, outcome Outcome, err error) {
+	execution, stored, err := g.Begin(ctx, idempotency.Op{Key: s.Key(), Detached: true, Retained: true})
 	switch {
 	case err != nil:
 		return value, outcome, err
@@ -188,5 +191,5 @@ func replayCompensation[T any](ctx context.Context, g *Guard, s Step, codec Code
 	}
 	_ = execution.Release(ctx) // the error goes to OnError
 	return value, outcome, fmt.Errorf("%w: step %q of saga %q has no record of its action, which may have run; "+
-		"set Step.IfUnknown to run or skip the compensation", ErrActionUnknown, s.Step, s.Saga)
+		"set Step.IfUnknown to run or skip the compensation", idempotency.ErrActionUnknown, s.Step, s.Saga)
 }

@@ -1,5 +1,5 @@
 // Package pgport is the interface between package durable and PostgreSQL: transactions that run
-// named statements. It is the guards' own; users want package durable.
+// named statements.
 //
 // In production, durable implements it with pgx. In a simulation, internal/enginetest/pgsim
 // implements each statement by name. One contract suite tests both.

@@ -1,4 +1,4 @@
-package idempotency
+package once
 
 // How a stored result tells a large integer from a large float.
 //

@@ -1,20 +1,20 @@
-package idempotency
+package once
 
 import (
 	"fmt"
 	"strings"
 
 	spb "google.golang.org/genproto/googleapis/rpc/status"
-
-	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/fencepost-sim/fencepost/engine/idempotency"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// ReplayedRejection is the stored [Application] error of an earlier execution. It carries that
-// error's gRPC status.
+// ReplayedRejection is the stored [idempotency.Application] error of an earlier execution. It
+// carries that error's gRPC status.
 type ReplayedRejection struct {
 	Code    codes.Code
 	Message string
@@ -53,7 +53,7 @@ func encodeRejection(err error) claims.Result {
 func decodeRejection(r claims.Result) error {
 	stored := &spb.Status{}
 	if err := proto.Unmarshal(r.Payload, stored); err != nil {
-		return fmt.Errorf("%w: the stored rejection is unreadable: %w", ErrResultNotStored, err)
+		return fmt.Errorf("%w: the stored rejection is unreadable: %w", idempotency.ErrResultNotStored, err)
 	}
 	return &ReplayedRejection{Code: codes.Code(stored.GetCode()), Message: stored.GetMessage(), Details: r.Payload}
 }

@@ -1,5 +1,5 @@
 // Package redisport is the interface between the guards and Redis, and implements a claim [Store]
-// on it. It is the guards' own; users want package redisstore.
+// on it. Programs reach it through package redisstore.
 //
 // Each operation is one Lua script on one key, so it is atomic, works on Redis Cluster, and takes
 // one round trip. In production, package goredis implements the [Port]. In a simulation,

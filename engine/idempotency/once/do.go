@@ -1,10 +1,11 @@
-package idempotency
+package once
 
 import (
 	"context"
 	"fmt"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/annex"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/samevalue"
@@ -12,10 +13,10 @@ import (
 
 // Outcome describes how a guarded call was handled.
 type Outcome struct {
-	Claim    claims.Claim // of this execution; zero for replays
-	Replayed bool         // the function did not run: the result is from an earlier execution
-	Takeover bool         // an earlier execution's lease expired; it may have had its effect
-	Class    Class        // of the function's result, or of the replayed one
+	Claim    claims.Claim      // of this execution; zero for replays
+	Replayed bool              // the function did not run: the result is from an earlier execution
+	Takeover bool              // an earlier execution's lease expired; it may have had its effect
+	Class    idempotency.Class // of the function's result, or of the replayed one
 	// Stored is false if the next call with this key will not find the outcome: after a Transport
 	// error, or because of StoreError.
 	Stored bool
@@ -27,7 +28,7 @@ type Outcome struct {
 
 // Codec encodes results for the store and decodes them for replays. The guard decodes each result
 // once before it stores it. If that yields another value, it reports the difference to
-// Config.OnError, and retries get [ErrResultNotStored].
+// Config.OnError, and retries get [idempotency.ErrResultNotStored].
 type Codec[T any] interface {
 	Encode(value T) ([]byte, error)
 	Decode(stored []byte) (T, error)
@@ -42,15 +43,17 @@ func (noResultCodec) Decode([]byte) (struct{}, error) { return struct{}{}, nil }
 // Do runs function once for op.Key. If the key was already executed, Do returns the stored value,
 // or the stored error as a [*ReplayedRejection].
 //
-// If function can be neither run nor replayed, the error is an [*InFlightError], [ErrBodyMismatch],
-// [ErrOutcomeUnknown], [ErrCompensated], [ErrResultNotStored] or [ErrUnavailable].
+// If function can be neither run nor replayed, the error is an [*idempotency.InFlightError],
+// [idempotency.ErrBodyMismatch], [idempotency.ErrOutcomeUnknown], [idempotency.ErrCompensated],
+// [idempotency.ErrResultNotStored] or [idempotency.ErrUnavailable].
 //
-// The function's own error is returned unchanged, and the guard's [Classifier] decides what happens
-// to the key. A success or an [Application] error is stored. Any other error releases the key, as
-// do a panic and runtime.Goexit. So do [ErrLostClaim], [ErrInFlight], [ErrUnavailable] and the
-// cancellation cause of the function's context, whatever the Classifier would return.
+// The function's own error is returned unchanged, and the guard's [idempotency.Classifier] decides
+// what happens to the key. A success or an [idempotency.Application] error is stored. Any other
+// error releases the key, as do a panic and runtime.Goexit. So do [idempotency.ErrLostClaim],
+// [idempotency.ErrInFlight], [idempotency.ErrUnavailable] and the cancellation cause of the
+// function's context, whatever the Classifier would return.
 func Do[T any](
-	ctx context.Context, g *Guard, op Op, codec Codec[T], function func(context.Context) (T, error),
+	ctx context.Context, g *idempotency.Guard, op idempotency.Op, codec Codec[T], function func(context.Context) (T, error),
 ) (value T, outcome Outcome, err error) {
 	if err := checkCall(codec, function); err != nil {
 		return value, outcome, err
@@ -81,33 +84,33 @@ func Do[T any](
 	value, err = function(execution.Context())
 	returned = true
 	defer execution.Abandon() // if the classifier panics
-	return value, settle(ctx, execution, codec, value, err, classify(execution.Context(), g, err)), err
+	return value, settle(ctx, g, execution, codec, value, err, classify(execution.Context(), g, err)), err
 }
 
 // checkCall rejects nil arguments before the key is claimed.
 func checkCall[T any](codec Codec[T], function func(context.Context) (T, error)) error {
 	switch {
 	case codec == nil:
-		return &ConfigurationError{Field: "codec", Value: nil, Allowed: "a Codec, for example JSON"}
+		return &idempotency.ConfigurationError{Field: "codec", Value: nil, Allowed: "a Codec, for example JSON"}
 	case function == nil:
-		return &ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
+		return &idempotency.ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
 	}
 	return nil
 }
 
 func replay[T any](result claims.Result, codec Codec[T]) (value T, outcome Outcome, err error) {
-	outcome = Outcome{Replayed: true, Stored: true, Class: Succeeded}
+	outcome = Outcome{Replayed: true, Stored: true, Class: idempotency.Succeeded}
 	switch result.Kind {
 	case claims.Success:
 		value, err = codec.Decode(result.Payload)
 		if err != nil {
-			err = fmt.Errorf("%w: the stored result is unreadable: %w", ErrResultNotStored, err)
+			err = fmt.Errorf("%w: the stored result is unreadable: %w", idempotency.ErrResultNotStored, err)
 		}
 	case claims.Rejection:
-		outcome.Class = Application
+		outcome.Class = idempotency.Application
 		err = decodeRejection(result)
 	default:
-		err = ErrResultNotStored
+		err = idempotency.ErrResultNotStored
 	}
 	return value, outcome, err
 }
@@ -136,20 +139,23 @@ func encodeChecked[T any](codec Codec[T], value T) (payload []byte, err error) {
 }
 
 // settle stores the outcome or releases the key, depending on class.
-func settle[T any](ctx context.Context, x *Execution, codec Codec[T], value T, err error, class Class) Outcome {
+func settle[T any](
+	ctx context.Context, g *idempotency.Guard, x *idempotency.Execution,
+	codec Codec[T], value T, err error, class idempotency.Class,
+) Outcome {
 	outcome := Outcome{Claim: x.Claim(), Takeover: x.Takeover(), Class: class}
 	result := claims.Result{Kind: claims.Success}
 	switch outcome.Class {
-	case Succeeded:
+	case idempotency.Succeeded:
 		payload, encodeErr := encodeChecked(codec, value)
 		result.Payload = payload
 		// The work is done, so complete the key even if the value cannot be encoded.
 		if encodeErr != nil {
 			result = claims.Result{Kind: claims.NotStored}
 			outcome.StoreError = fmt.Errorf("idempotency: the result of %s cannot be stored: %w", x.Claim().Key, encodeErr)
-			x.guard.Report(outcome.StoreError)
+			g.Report(outcome.StoreError)
 		}
-	case Application:
+	case idempotency.Application:
 		result = encodeRejection(err)
 		if source, ok := codec.(annex.Source); ok {
 			result.Payload = append(result.Payload, source.Annex()...)

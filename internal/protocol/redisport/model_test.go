@@ -14,9 +14,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/redissim"
+	"github.com/fencepost-sim/fencepost/internal/protocol/redisport"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testguard"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
