@@ -31,7 +31,7 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-go@v6
+    - uses: actions/setup-go@v7
       with:
         # Stress needs the Go release of Fencepost, however old the module's own go line is.
         go-version-file: ${{ inputs.stress != '' && format('{0}/go.mod', github.action_path) || format('{0}/go.mod', inputs.gate-directory) }}
@@ -48,7 +48,7 @@ runs:
           echo "modules=$(go env GOMODCACHE)"
           echo "action=$(cd "$GITHUB_ACTION_PATH" && find . -name '*.go' | LC_ALL=C sort | xargs cat | git hash-object --stdin)"
         } >> "$GITHUB_OUTPUT"
-    - uses: actions/cache@v5
+    - uses: actions/cache@v6
       with:
         path: |
           ${{ steps.caches.outputs.build }}

@@ -20,8 +20,8 @@ jobs:
       FENCEPOST_LONG: "true"
       FENCEPOST_BUDGET: 10m # for each test
     steps:
-      - uses: actions/checkout@v6
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
       - run: go tool simrun test -timeout 5h ./...

@@ -94,6 +94,7 @@ type Options struct {
 	// Members is the size of the replica set, at most 7. Default 1.
 	Members int
 	// Version is the MongoDB release to emulate: 4.4, 5.0, 6.0, 7.0 or 8.0. Default 8.0.
+	// MongoDB 9 is not modelled.
 	Version string
 	// Faults lists the faults to inject, one per line, in the format of simrun serve:
 	//

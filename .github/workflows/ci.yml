@@ -23,7 +23,7 @@ jobs:
       run: ${{ steps.list.outputs.run }}
       long: ${{ steps.list.outputs.long }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - id: list
         shell: bash
         run: |
@@ -46,10 +46,10 @@ jobs:
       matrix:
         step: ${{ fromJSON(needs.list.outputs.run) }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2 # installs MongoDB and Node.js
-      - uses: actions/cache/restore@v5
+      - uses: mamba-org/setup-micromamba@v3 # installs MongoDB and Node.js
+      - uses: actions/cache/restore@v6
         with:
           path: |
             /go/pkg/mod
@@ -59,7 +59,7 @@ jobs:
           restore-keys: go-
       - run: .ci/run ${{ matrix.step }}
       # This step builds for both runtimes. A cache for each step would exceed the repository's quota.
-      - uses: actions/cache/save@v5
+      - uses: actions/cache/save@v6
         if: matrix.step == 'integration'
         with:
           path: |
@@ -73,8 +73,8 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v6
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
       - run: go run ./cmd/simrun table --mongodb container --report table-report
@@ -89,7 +89,7 @@ jobs:
     runs-on: ubuntu-latest
     container: golang:1.27
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/vulnerabilities
 
@@ -107,12 +107,12 @@ jobs:
     env:
       FENCEPOST_MONGODB_IMAGE: mongo:7
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # earlier releases are built and compared
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/cache/restore@v5
+      - uses: mamba-org/setup-micromamba@v3
+      - uses: actions/cache/restore@v6
         with:
           path: |
             /go/pkg/mod
@@ -126,7 +126,7 @@ jobs:
   action:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - uses: ./
         with:
           file: .ci/gate.yaml
@@ -135,7 +135,7 @@ jobs:
   action-stress:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: echo '// A change.' >> examples/flaky/pool.go
       - uses: ./
         with:
@@ -149,8 +149,8 @@ jobs:
   release:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v6
-      - uses: goreleaser/goreleaser-action@v6
+      - uses: actions/checkout@v7
+      - uses: goreleaser/goreleaser-action@v7
         with:
           version: "~> v2"
           args: check

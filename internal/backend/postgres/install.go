@@ -25,6 +25,7 @@ type installation struct {
 }
 
 // The major versions whose exported symbols and timeout IDs the preloaded library relies on.
+// PostgreSQL 19 is untested: check those against it before raising the maximum.
 const minMajor, maxMajor = 14, 18
 
 var defaultBinDirs = []string{

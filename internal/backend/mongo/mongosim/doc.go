@@ -22,5 +22,8 @@
 // model lacks are refused with code 238 (NotImplemented), never ignored. Operators that MongoDB
 // lacks too get MongoDB's own error.
 //
+// The model has not been compared with MongoDB 9, and keeps the rules of 8.0 where that release
+// differs, as in whether a dotted path through an array can equal null.
+//
 // [simtest]: https://pkg.go.dev/github.com/fencepost-sim/fencepost/simtest
 package mongosim
