@@ -35,6 +35,8 @@ var notDrawn = map[string]string{
 	"operate.Client.Event":               "it reads one document by its ID; the console's tests look an event up",
 	"operate.Client.Event(eventID)":      "the same",
 	"operate.Filter.ErrorKey":            "it narrows a page after the query; the console's tests act on errors that share text",
+	"operate.Filter.OrderingKey":         "it adds one equality to a query; the tests of package operate list a key in each state",
+	"operate.Request.Revision":           "it needs a second operator; the tests of package operate put one before each write",
 	"operate.Options.Store":              "the simulation supplies it",
 	"operate.Options.Host":               "the simulation supplies it",
 	"operate.States":                     "it returns a constant list; each state is a value of the call list",

@@ -16,6 +16,10 @@ type Request struct {
 	By, Reason string
 	// DryRun reports what would happen and writes nothing. It needs neither By nor Reason.
 	DryRun bool
+	// Revision, unless empty, is the [Result.Revision] of a dry run. The action returns ErrRefused
+	// if its delivery has changed since, or its topic was paused or resumed, even by an earlier
+	// call with this request. RetryAll, DismissAll and Remove take none.
+	Revision string
 }
 
 const maxText = 500 // characters of By and Reason
@@ -60,6 +64,9 @@ type Result struct {
 	// Selection is a checksum of the failures that RetryAll or DismissAll has matched. Compare that
 	// of two dry runs to see whether a confirmation still holds.
 	Selection uint64 `json:"-"`
+	// Revision identifies the state in which a dry run has found the one delivery or topic that it
+	// would change. Pass it as [Request.Revision] to act only on that state.
+	Revision string `json:"-"`
 }
 
 // Refusal counts the deliveries that were left out for one reason.

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
@@ -12,7 +13,7 @@ import (
 // actionBatch is how many deliveries share the commands of a bulk action.
 const actionBatch = 200
 
-// inBatches applies an action to the ended deliveries that match, oldest first. It records the
+// inBatches applies an action to the deliveries that match, oldest first. It records the
 // filter's upper bound in the result, which is now at the latest. warn, unless nil, is called for
 // each subscription that has a match.
 func (c *Client) inBatches(ctx context.Context, f Filter, r *Result,
@@ -59,8 +60,33 @@ func (c *Client) inBatches(ctx context.Context, f Filter, r *Result,
 	return nil
 }
 
+// runAllNow ends the wait of the retrying deliveries that match. The filter's upper bound keeps it
+// from ending the next wait of one that fails again meanwhile.
+func (c *Client) runAllNow(ctx context.Context, f Filter, request Request) (r Result, err error) {
+	err = c.inBatches(ctx, f, &r, nil, func(s subscription, batch []storedDelivery) error {
+		for _, d := range batch {
+			if !d.summary().DueAt.After(d.Now) {
+				continue
+			}
+			one, err := c.runNow(ctx, s, d, request)
+			if err != nil {
+				return err
+			}
+			r.Changed += one.Changed
+			r.Unchanged += one.Unchanged
+			for _, warning := range one.Warnings {
+				if !slices.Contains(r.Warnings, warning) {
+					r.Warnings = append(r.Warnings, warning)
+				}
+			}
+		}
+		return nil
+	})
+	return r, err
+}
+
 // checksum identifies one failure of the delivery.
 func (d storedDelivery) checksum() uint64 {
-	sum := sha256.Sum256(fmt.Append(nil, d.ID, " ", d.FinalAttempt))
+	sum := sha256.Sum256(fmt.Append(nil, d.ID, " ", d.summary().Attempt))
 	return binary.BigEndian.Uint64(sum[:])
 }

@@ -23,6 +23,10 @@ func (c *Client) Dismiss(ctx context.Context, ref Ref, request Request) (r Resul
 	if err != nil {
 		return r, err
 	}
+	if err := request.checkDelivery(d); err != nil {
+		return r, err
+	}
+	defer func() { r, err = request.conclude(d.revision(), r, err) }()
 	switch now := d.summary(); {
 	case now.State == Dismissed:
 		return Result{Unchanged: 1}, nil
@@ -47,6 +51,9 @@ func (c *Client) DismissAll(ctx context.Context, f Filter, request Request) (r R
 	f, err = f.withDefaults()
 	if err := cmp.Or(err, c.checkAction(ctx, request)); err != nil {
 		return r, err
+	}
+	if request.Revision != "" {
+		return r, errRevisionOfMany
 	}
 	if f.State != Failed {
 		return r, fmt.Errorf("%w: only failed deliveries can be dismissed, not %s ones", ErrInvalid, f.State)

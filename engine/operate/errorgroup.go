@@ -5,11 +5,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"regexp"
+	"slices"
 	"strings"
 )
 
 // ErrorGroup counts the deliveries whose errors differ only in IDs, long numbers, IP addresses and
-// measured durations.
+// measured durations. In [Summary.Messages], they do not differ at all.
 type ErrorGroup struct {
 	Code string `json:"code"`
 	// Message has "…" for what varies.
@@ -32,9 +33,40 @@ func groupOf(failure *Failure) ErrorGroup {
 	failure = cmp.Or(failure, &Failure{})
 	masked := ipAddress.ReplaceAllString(failure.Message, "…")
 	masked = measuredDuration.ReplaceAllString(masked, "…")
-	masked = word.ReplaceAllStringFunc(masked, maskID)
-	key := sha256.Sum256([]byte(failure.Code + "\x00" + masked))
-	return ErrorGroup{Code: failure.Code, Message: masked, Key: hex.EncodeToString(key[:12])}
+	masked = maskIDs(masked)
+	return ErrorGroup{Code: failure.Code, Message: masked, Key: errorKey(failure.Code, masked)}
+}
+
+// exactGroupOf is groupOf for the failures with the very same code and message.
+func exactGroupOf(failure *Failure) ErrorGroup {
+	failure = cmp.Or(failure, &Failure{})
+	return ErrorGroup{Code: failure.Code, Message: failure.Message, Key: exactPrefix + errorKey(failure.Code, failure.Message)}
+}
+
+// exactPrefix begins the key of an exact message. The other keys are hexadecimal.
+const exactPrefix = "x"
+
+func errorKey(code, message string) string {
+	key := sha256.Sum256([]byte(code + "\x00" + message))
+	return hex.EncodeToString(key[:12])
+}
+
+// codeLabels are the words after which a short number is the code of a cause, and not an ID.
+var codeLabels = []string{"code", "errno", "error", "errorcode", "sqlstate", "status"}
+
+const maxCodeLength = 6
+
+// maskIDs replaces the IDs and long numbers of a message, except those that it calls codes.
+func maskIDs(message string) string {
+	previous := ""
+	return word.ReplaceAllStringFunc(message, func(current string) string {
+		isCode := len(current) <= maxCodeLength && slices.Contains(codeLabels, previous)
+		previous = strings.ToLower(current)
+		if isCode {
+			return current
+		}
+		return maskID(current)
+	})
 }
 
 // maskID replaces a word that has four or more digits. Status codes have three.
@@ -53,5 +85,8 @@ func maskID(word string) string {
 
 // selects reports whether the failure is in the filter's group of errors, if it has one.
 func (f Filter) selects(failure *Failure) bool {
+	if strings.HasPrefix(f.ErrorKey, exactPrefix) {
+		return exactGroupOf(failure).Key == f.ErrorKey
+	}
 	return f.ErrorKey == "" || groupOf(failure).Key == f.ErrorKey
 }

@@ -20,14 +20,20 @@ type Filter struct {
 	Scope
 	// State defaults to Failed.
 	State State
-	// ErrorContains is a text in the error's message or code, in any case. It needs a state
-	// that is Retryable.
+	// OrderingKey, unless empty, selects that key's deliveries in topics that are ordered by key.
+	OrderingKey string
+	// ErrorContains is a text in the error's message or code, in any case. It needs the state
+	// Retrying, or one that is Retryable.
 	ErrorContains string
 	// ErrorKey is the Key of an [ErrorGroup]. It needs such a state too.
 	ErrorKey string
-	// Since (inclusive) and Until (exclusive) bound [Delivery.EndedAt].
+	// Since (inclusive) and Until (exclusive) bound [Delivery.EndedAt], or the latest failure of a
+	// retrying delivery.
 	Since, Until time.Time
 }
+
+// hasErrors reports whether each delivery in the filter's state has an error.
+func (f Filter) hasErrors() bool { return f.State.Retryable() || f.State == Retrying }
 
 func (f Filter) withDefaults() (Filter, error) {
 	f.State = cmp.Or(f.State, Failed)
@@ -35,12 +41,14 @@ func (f Filter) withDefaults() (Filter, error) {
 	switch bounded := !f.Since.IsZero() || !f.Until.IsZero(); {
 	case !slices.Contains(States(), f.State):
 		problem = fmt.Sprintf("state %q is not one of %v", f.State, States())
-	case f.ErrorContains+f.ErrorKey != "" && !f.State.Retryable():
-		problem = "only failed, skipped and dismissed deliveries can be searched by error"
+	case f.ErrorContains+f.ErrorKey != "" && !f.hasErrors():
+		problem = "only failed, retrying, skipped and dismissed deliveries can be searched by error"
 	case !utf8.ValidString(f.ErrorContains) || strings.ContainsRune(f.ErrorContains, 0):
 		problem = "the error text must be UTF-8 without NUL"
-	case bounded && !f.State.Retryable() && f.State != Succeeded:
-		problem = fmt.Sprintf("since and until need deliveries that have ended, not %s ones", f.State)
+	case !utf8.ValidString(f.OrderingKey):
+		problem = "the ordering key must be UTF-8"
+	case bounded && !f.hasErrors() && f.State != Succeeded:
+		problem = fmt.Sprintf("since and until need deliveries that have ended or are retrying, not %s ones", f.State)
 	case !f.Until.IsZero() && f.Since.After(f.Until):
 		problem = "since is later than until"
 	default:
@@ -62,7 +70,7 @@ func (f Filter) indexed() (all bson.D) {
 	default:
 		all = doc("status", statusPending)
 	}
-	if !f.Since.IsZero() {
+	if !f.Since.IsZero() && f.State != Retrying {
 		all = append(all, is("updatedAt", doc("$gte", f.Since)))
 	}
 	return all
@@ -71,7 +79,12 @@ func (f Filter) indexed() (all bson.D) {
 // conditions are for the deliveries collection, without the scope.
 func (f Filter) conditions() bson.D {
 	all := f.indexed()
+	if f.OrderingKey != "" {
+		all = append(all, is(f.keyField(), f.OrderingKey))
+	}
 	switch f.State {
+	case Retrying:
+		return all // its attempts have the error, which matches checks
 	case Failed:
 		all = append(all, lifecycle.IsNotGivenUp...)
 	case Dismissed:
@@ -96,6 +109,43 @@ func (f Filter) conditions() bson.D {
 		all = append(all, is(f.endField(), ended))
 	}
 	return all
+}
+
+// The fields that hold an ordering key. Only the second has an index. A delivery loses it once it
+// has succeeded, or was skipped or dismissed.
+const (
+	fieldOrderingKey = "orderingKey"
+	fieldQueuedKey   = "queuedKey"
+)
+
+// keyField is where to look up the ordering key of the deliveries in the filter's state.
+func (f Filter) keyField() string {
+	if f.State == Succeeded || f.State == Skipped || f.State == Dismissed {
+		return fieldOrderingKey
+	}
+	return fieldQueuedKey
+}
+
+// matches checks the conditions that the query of a delivery does not.
+func (f Filter) matches(d storedDelivery) bool {
+	if f.State != Retrying {
+		return f.selects(d.Error)
+	}
+	var failedAt time.Time // unknown for a failure in a replaced group
+	if len(d.Attempts) > 1 {
+		failedAt = d.Attempts[1].EndedAt
+	}
+	inBounds := !failedAt.Before(f.Since) && (f.Until.IsZero() || failedAt.Before(f.Until))
+	now := d.summary()
+	return now.State == Retrying && inBounds && f.selects(now.Error) && mentions(now.Error, f.ErrorContains)
+}
+
+// mentions reports whether the failure's message or code contains the text, in any case and with
+// any line breaks. The failure may be nil.
+func mentions(failure *Failure, text string) bool {
+	failure = cmp.Or(failure, &Failure{})
+	fold := func(s string) string { return strings.ToLower(strings.ReplaceAll(s, "\r\n", "\n")) }
+	return strings.Contains(fold(failure.Message), fold(text)) || strings.Contains(fold(failure.Code), fold(text))
 }
 
 // endField is where the deliveries in the filter's state store their [Delivery.EndedAt].
@@ -170,5 +220,5 @@ func (c *Client) load(ctx context.Context, f Filter, found []position) ([]stored
 		places[cmp.Or(p.DeliveryID, p.ID)] = i
 	}
 	slices.SortFunc(stored, func(a, b storedDelivery) int { return places[a.ID] - places[b.ID] })
-	return slices.DeleteFunc(stored, func(d storedDelivery) bool { return !f.selects(d.Error) }), err
+	return slices.DeleteFunc(stored, func(d storedDelivery) bool { return !f.matches(d) }), err
 }

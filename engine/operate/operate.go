@@ -52,6 +52,8 @@ type Client struct {
 	sizes *sizes.Table // nil in production
 	// readPoint is the injection point of its queries.
 	readPoint store.Point
+	// fence narrows the write of one action. Only the copy that fencedBy returns has one.
+	fence fence
 
 	prefix                                     string
 	events, subscriptions, deliveries, history string

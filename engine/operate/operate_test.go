@@ -138,7 +138,7 @@ func TestRefusalsAndWarningsNameTheirCause(t *testing.T) {
 		s.fails(invalid, "reason")(c.Retry(ctx, order, operate.Request{By: "oncall", Reason: " "}))
 		s.fails(invalid, "topic")(c.Pause(ctx, operate.Scope{Group: "billing"}, request))
 		s.fails(invalid, "succeeded")(c.RetryAll(ctx, operate.Filter{State: operate.Succeeded}, request))
-		s.fails(invalid, "by its event ID")(c.RetryAll(ctx, operate.Filter{State: operate.Retrying}, request))
+		s.fails(invalid, "by its event ID")(c.RetryAll(ctx, operate.Filter{State: operate.Queued}, request))
 		s.fails(operate.ErrNotFound, "nope")(c.Retry(ctx, billing("nope"), request))
 		order.Attempt = 7
 		s.fails(refused, "not 7")(c.Retry(ctx, order, request))

@@ -28,21 +28,27 @@ func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, pa
 		return Result{}, err
 	}
 	if guard := attempt.TransactionOf(ctx); guard != nil && !request.DryRun {
-		return c.setPausedUnderGuard(ctx, guard, scope, request, paused)
+		r, err := c.setPausedUnderGuard(ctx, guard, scope, request, paused)
+		return request.conclude(request.Revision, r, err)
 	}
-	s, r, err := c.preparePause(ctx, scope, paused)
+	s, r, err := c.preparePause(ctx, scope, request, paused)
 	if err == nil && !request.DryRun {
 		s, err = c.writePaused(ctx, s, request, paused)
 	}
 	if err != nil {
 		return r, err
 	}
-	return r.counting(s.Paused != paused), nil
+	return request.conclude(s.revision(), r.counting(s.Paused != paused), nil)
 }
 
 // preparePause reads the subscription, and returns the warnings of a pause or its end.
-func (c *Client) preparePause(ctx context.Context, scope Scope, paused bool) (s subscription, r Result, err error) {
+func (c *Client) preparePause(
+	ctx context.Context, scope Scope, request Request, paused bool,
+) (s subscription, r Result, err error) {
 	s, err = c.subscription(ctx, scope)
+	if err == nil {
+		err = request.checkTopic(s)
+	}
 	switch {
 	case err != nil:
 	case paused:

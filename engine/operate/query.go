@@ -85,7 +85,7 @@ func read[T any](ctx context.Context, c *Client, query store.Command) ([]T, erro
 }
 
 func (c *Client) write(ctx context.Context, command store.Command) (store.Reply, error) {
-	reply, err := c.run(ctx, command)
+	reply, err := c.run(ctx, c.fence.applyTo(command))
 	if err != nil {
 		err = fmt.Errorf("%s: %w", command.Point, err)
 	}

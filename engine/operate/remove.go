@@ -34,6 +34,9 @@ func (c *Client) Remove(ctx context.Context, scope Scope, request Request) (r Re
 	if err := c.checkAction(ctx, request); err != nil {
 		return r, err
 	}
+	if request.Revision != "" {
+		return r, errRevisionOfMany
+	}
 	s, err := c.subscription(ctx, scope)
 	if errors.Is(err, ErrNotFound) {
 		return c.removeCopies(ctx, scope, request, err)

@@ -29,6 +29,11 @@ func (c *Client) Retry(ctx context.Context, ref Ref, request Request) (r Result,
 	if err != nil {
 		return r, err
 	}
+	if err := request.checkDelivery(d); err != nil {
+		return r, err
+	}
+	c = c.fencedAt(d, request)
+	defer func() { r, err = request.conclude(d.revision(), r, err) }()
 	switch now := d.summary(); {
 	case now.DueAt.After(d.Now) && (ref.Attempt == 0 || ref.Attempt == now.Attempt):
 		return c.runNow(ctx, s, d, request)
@@ -79,14 +84,23 @@ func (d storedDelivery) ranNow() bool {
 
 // RetryAll retries the deliveries that match, oldest first. Filter.Until defaults to now. Pass the
 // [Result.Until] of a dry run or of an interrupted call, to leave out what has failed since.
+//
+// With the state Retrying, it ends the wait of those that are not due yet.
 func (c *Client) RetryAll(ctx context.Context, f Filter, request Request) (r Result, err error) {
 	f, err = f.withDefaults()
 	if err := cmp.Or(err, c.checkAction(ctx, request)); err != nil {
 		return r, err
 	}
-	if !f.State.Retryable() {
-		return r, fmt.Errorf("%w: a bulk retry takes failed, skipped or dismissed deliveries, not %s ones; "+
-			"retry a waiting one by its event ID", ErrInvalid, f.State)
+	switch {
+	case request.Revision != "":
+		return r, errRevisionOfMany
+	case f.State == Retrying:
+		return c.runAllNow(ctx, f, request)
+	case f.State == Failed:
+		c = c.fencedBy(notDismissed)
+	case !f.State.Retryable():
+		return r, fmt.Errorf("%w: a bulk retry takes failed, retrying, skipped or dismissed deliveries, not %s ones; "+
+			"retry a delayed one by its event ID", ErrInvalid, f.State)
 	}
 	err = c.inBatches(ctx, f, &r, c.warnOfRetry, func(s subscription, batch []storedDelivery) error {
 		return c.retry(ctx, s, batch, request, &r)

@@ -74,29 +74,62 @@ func (c *Client) scanAll(ctx context.Context, f Filter, after position, limit in
 func (c *Client) scan(
 	ctx context.Context, s subscription, f Filter, after position, limit int,
 ) (found []position, err error) {
-	if f.ErrorKey == "" {
-		return c.scanIndex(ctx, s, f, after, limit)
+	bounded := !f.Since.IsZero() || !f.Until.IsZero()
+	if f.ErrorKey != "" || (f.State == Retrying && (f.ErrorContains != "" || bounded)) {
+		return c.scanErrors(ctx, s, f, after, limit)
 	}
-	for { // the server does not know the groups of errors
+	return c.scanIndex(ctx, s, f, after, limit)
+}
+
+// scanErrors is scan for positions with their errors. It checks here what the server cannot: the
+// group of an error, and the failure of a retrying delivery, which is in an earlier attempt.
+func (c *Client) scanErrors(
+	ctx context.Context, s subscription, f Filter, after position, limit int,
+) (found []position, err error) {
+	for {
 		batch, err := c.scanIndex(ctx, s, f, after, errorBatch)
-		for _, p := range batch {
-			if len(found) < limit && f.selects(p.Error) {
-				found = append(found, p)
-			}
-			after = p
+		if err != nil || len(batch) == 0 {
+			return found, err
 		}
-		if err != nil || len(found) == limit || len(batch) < errorBatch {
+		after = batch[len(batch)-1]
+		isLast := len(batch) < errorBatch
+		matches, err := c.matchErrors(ctx, f, batch)
+		found = append(found, matches[:min(len(matches), limit-len(found))]...)
+		if err != nil || len(found) == limit || isLast {
 			return found, err
 		}
 	}
 }
 
-// scanIndex is scan without the filter's ErrorKey.
+// matchErrors returns the positions whose errors match the filter, each with its error.
+func (c *Client) matchErrors(ctx context.Context, f Filter, batch []position) (matches []position, err error) {
+	if f.State != Retrying {
+		return slices.DeleteFunc(batch, func(p position) bool { return !f.selects(p.Error) }), nil
+	}
+	stored, err := c.load(ctx, f, batch)
+	failures := map[string]*Failure{} // by the ID of the waiting attempt
+	for _, d := range stored {
+		failures[d.last().ID] = d.summary().Error
+	}
+	for _, p := range batch {
+		if failure, ok := failures[p.ID]; ok {
+			p.Error = failure
+			matches = append(matches, p)
+		}
+	}
+	return matches, err
+}
+
+// scanIndex is scan without the conditions that scanErrors checks.
 func (c *Client) scanIndex(
 	ctx context.Context, s subscription, f Filter, after position, limit int,
 ) (found []position, err error) {
 	if waiting := waitingRanges(f.State, s.Now); waiting != nil {
-		return c.scanAttempts(ctx, s, waiting, after, limit)
+		return c.scanAttempts(ctx, s, f.narrow(waiting), after, limit)
+	}
+	index := lifecycle.IndexHead
+	if f.OrderingKey != "" && f.keyField() == fieldQueuedKey {
+		index = lifecycle.IndexKeys
 	}
 	fields := positionFields
 	if f.State.Retryable() {
@@ -110,7 +143,7 @@ func (c *Client) scanIndex(
 		var more []position
 		more, err = read[position](ctx, c, store.Command{
 			Collection: c.deliveries, Filter: append(s.match(bounds...), f.conditions()...),
-			Sort: topicOrder, Hint: lifecycle.IndexHead, Projection: fields, Limit: int64(limit - len(found)),
+			Sort: topicOrder, Hint: index, Projection: fields, Limit: int64(limit - len(found)),
 		})
 		found = append(found, more...)
 	}
@@ -118,6 +151,17 @@ func (c *Client) scanIndex(
 		found[i].Last = last
 	}
 	return found, err
+}
+
+// narrow adds the filter's ordering key, if it has one, to each range.
+func (f Filter) narrow(ranges []attemptRange) []attemptRange {
+	if f.OrderingKey == "" {
+		return ranges
+	}
+	for i, r := range ranges {
+		ranges[i].filter = append(r.filter, is(fieldOrderingKey, f.OrderingKey))
+	}
+	return ranges
 }
 
 // scanAttempts merges the next attempts of each range.

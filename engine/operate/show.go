@@ -26,6 +26,7 @@ type Ref struct {
 // Event is a published event. Data and Headers are relaxed Extended JSON.
 type Event struct {
 	Topic       string          `json:"topic"`
+	OrderingKey string          `json:"orderingKey,omitempty"`
 	PublishedAt time.Time       `json:"publishedAt"`
 	Data        json.RawMessage `json:"data,omitempty"`
 	Headers     json.RawMessage `json:"headers,omitempty"`
@@ -137,12 +138,13 @@ func (c *Client) resolve(ctx context.Context, ref Ref, attempts int32) (d stored
 }
 
 type storedEvent struct {
-	ID        string        `bson:"_id"`
-	Topic     string        `bson:"topic"`
-	CreatedAt time.Time     `bson:"createdAt"`
-	Data      bson.RawValue `bson:"data"`
-	Headers   bson.RawValue `bson:"headers"`
-	ExpiresAt time.Time     `bson:"expiresAt"`
+	ID          string        `bson:"_id"`
+	Topic       string        `bson:"topic"`
+	OrderingKey string        `bson:"orderingKey"`
+	CreatedAt   time.Time     `bson:"createdAt"`
+	Data        bson.RawValue `bson:"data"`
+	Headers     bson.RawValue `bson:"headers"`
+	ExpiresAt   time.Time     `bson:"expiresAt"`
 }
 
 func (c *Client) event(ctx context.Context, id string) (*Event, error) {
@@ -156,7 +158,8 @@ func (c *Client) event(ctx context.Context, id string) (*Event, error) {
 	}
 	headers, headersErr := extendedJSON(found[0].Headers)
 	event := &Event{
-		Topic: found[0].Topic, PublishedAt: found[0].CreatedAt, Data: data, Headers: headers, ExpiresAt: found[0].ExpiresAt,
+		Topic: found[0].Topic, OrderingKey: found[0].OrderingKey, PublishedAt: found[0].CreatedAt,
+		Data: data, Headers: headers, ExpiresAt: found[0].ExpiresAt,
 	}
 	return event, errors.Join(dataErr, headersErr)
 }

@@ -29,6 +29,11 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 	if err != nil {
 		return r, err
 	}
+	if err := request.checkDelivery(d); err != nil {
+		return r, err
+	}
+	c = c.fencedAt(d, request)
+	defer func() { r, err = request.conclude(d.revision(), r, err) }()
 	if d.skipped() {
 		return Result{Unchanged: 1}, nil
 	}
@@ -57,6 +62,9 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 	}
 	d, _, err = c.resolve(ctx, ref, 1)
 	if err != nil {
+		return r, err
+	}
+	if err := request.checkDelivery(d); err != nil {
 		return r, err
 	}
 	if !d.skipped() {

@@ -13,9 +13,28 @@ type Summary struct {
 	Count int `json:"count"`
 	// AtMostOnce is how many of them belong to at-most-once subscriptions, which refuse a retry.
 	AtMostOnce int `json:"atMostOnce,omitempty"`
-	// Errors groups failed, skipped and dismissed deliveries, most frequent first. It covers the
-	// first [MaxCount] of each subscription.
+	// Errors groups failed, retrying, skipped and dismissed deliveries, most frequent first. It
+	// covers the first [MaxCount] of each subscription.
 	Errors []ErrorGroup `json:"errors,omitempty"`
+	// Messages groups the same deliveries by their exact code and message, and has the 20 most
+	// frequent groups. It tells apart causes that differ only in what Errors takes for an ID.
+	Messages []ErrorGroup `json:"messages,omitempty"`
+}
+
+const maxMessages = 20
+
+// errorTally counts the deliveries of each group of errors, by its key.
+type errorTally map[string]ErrorGroup
+
+func (t errorTally) add(group ErrorGroup) {
+	group.Count = t[group.Key].Count + 1
+	t[group.Key] = group
+}
+
+func (t errorTally) mostFrequentFirst() []ErrorGroup {
+	return slices.SortedFunc(maps.Values(t), func(a, b ErrorGroup) int {
+		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Message, b.Message), cmp.Compare(a.Key, b.Key))
+	})
 }
 
 // Summarize counts the deliveries that match, and groups their errors.
@@ -28,11 +47,11 @@ func (c *Client) Summarize(ctx context.Context, f Filter) (summary Summary, err 
 	if err != nil {
 		return summary, err
 	}
-	groups := map[string]ErrorGroup{}
+	groups, messages := errorTally{}, errorTally{}
 	for _, s := range all {
 		var count int
-		if f.State.Retryable() {
-			count, err = c.groupErrors(ctx, s, f, groups)
+		if f.hasErrors() {
+			count, err = c.groupErrors(ctx, s, f, groups, messages)
 		} else {
 			count, err = c.count(ctx, s, f)
 		}
@@ -44,26 +63,24 @@ func (c *Client) Summarize(ctx context.Context, f Filter) (summary Summary, err 
 			summary.AtMostOnce = min(summary.AtMostOnce+count, MaxCount)
 		}
 	}
-	summary.Errors = slices.SortedFunc(maps.Values(groups), func(a, b ErrorGroup) int {
-		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Message, b.Message), cmp.Compare(a.Key, b.Key))
-	})
+	summary.Errors = groups.mostFrequentFirst()
+	summary.Messages = messages.mostFrequentFirst()[:min(len(messages), maxMessages)]
 	return summary, nil
 }
 
 // groupErrors adds a subscription's matches to the groups, and counts them. It uses the scan of the
 // actions, so a group's key selects exactly the deliveries that the group has counted.
 func (c *Client) groupErrors(
-	ctx context.Context, s subscription, f Filter, groups map[string]ErrorGroup,
+	ctx context.Context, s subscription, f Filter, groups, messages errorTally,
 ) (count int, err error) {
 	for after := (position{}); count < MaxCount; {
-		found, err := c.scan(ctx, s, f, after, errorBatch)
+		found, err := c.scanErrors(ctx, s, f, after, errorBatch)
 		if err != nil {
 			return count, err
 		}
 		for _, p := range found {
-			group := groupOf(p.Error)
-			group.Count = groups[group.Key].Count + 1
-			groups[group.Key] = group
+			groups.add(groupOf(p.Error))
+			messages.add(exactGroupOf(p.Error))
 			after = p
 		}
 		count += len(found)
@@ -77,6 +94,11 @@ func (c *Client) groupErrors(
 // count counts a subscription's matches, up to MaxCount.
 func (c *Client) count(ctx context.Context, s subscription, f Filter) (count int, err error) {
 	counters := c.countersOf(s, f, &count)
+	if f.OrderingKey != "" { // the counters of attempts lack the key
+		for i, counter := range counters {
+			counters[i].stages = append(counter.stages, doc("$match", doc(fieldOrderingKey, f.OrderingKey)))
+		}
+	}
 	rows, err := read[statusRow](ctx, c, c.statusQuery(s, counters))
 	for _, row := range rows {
 		count = min(count+row.Count, MaxCount)

@@ -90,7 +90,7 @@ func guardOf(ctx context.Context) *attempt.Transaction {
 
 // tryOnCommit is a pause, or its end, in the transaction of a guard.
 func (c *Client) tryOnCommit(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (Result, error) {
-	s, r, err := c.preparePause(ctx, scope, paused)
+	s, r, err := c.preparePause(ctx, scope, request, paused)
 	if err != nil {
 		return r, err
 	}
@@ -106,7 +106,7 @@ func (c *Client) tryOnCommit(ctx context.Context, guard *attempt.Transaction, sc
 
 // tryImmediately is a pause, or its end, beside the transaction of a guard.
 func (c *Client) tryImmediately(ctx context.Context, guard *attempt.Transaction, scope Scope, request Request, paused bool) (Result, error) {
-	s, r, err := c.preparePause(ctx, scope, paused)
+	s, r, err := c.preparePause(ctx, scope, request, paused)
 	if err != nil {
 		return r, err
 	}

@@ -38,7 +38,7 @@ var (
 	bulkMasks   = slices.Concat(actionMasks, []string{"contains=absent"})
 	listMasks   = []string{
 		"contains=absent",
-		"state=succeeded|queued|retrying|running|abandoned|pending contains=upper-case|punctuation|code",
+		"state=succeeded|queued|running|abandoned|pending contains=upper-case|punctuation|code",
 		"state=queued|retrying|running|abandoned|pending since=an-end",
 		"state=queued|retrying|running|abandoned|pending until=an-end|future",
 	}

@@ -76,7 +76,7 @@ func (a *actor) list(ctx context.Context, call Call) error {
 	want.add("count", len(want.items))
 	state, bounded := cmp.Or(f.State, operate.Failed), !f.Since.IsZero() || !f.Until.IsZero()
 	switch {
-	case !state.Retryable() && (f.ErrorContains != "" || (bounded && state != operate.Succeeded)):
+	case !state.Retryable() && state != operate.Retrying && (f.ErrorContains != "" || (bounded && state != operate.Succeeded)):
 		want.outcome = invalid
 	case len(a.subscriptionsIn(f.Scope)) == 0:
 		want.outcome = notFound

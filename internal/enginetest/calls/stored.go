@@ -92,6 +92,8 @@ type delivery struct {
 	deliveryKey
 	stored, last bson.D
 	attempts     int
+	// previous is the attempt before the latest, or nil.
+	previous bson.D
 }
 
 func (r *run) deliveries() (all []delivery) {
@@ -104,6 +106,11 @@ func (r *run) deliveries() (all []delivery) {
 		if i, ok := index[keyOf(attempt)]; ok && integer(attempt, "attempt") > all[i].attempts {
 			all[i].last = attempt
 			all[i].attempts = integer(attempt, "attempt")
+		}
+	}
+	for _, attempt := range r.documents("history") {
+		if i, ok := index[keyOf(attempt)]; ok && integer(attempt, "attempt") == all[i].attempts-1 {
+			all[i].previous = attempt
 		}
 	}
 	return all
@@ -161,6 +168,13 @@ func (d delivery) endedAt() time.Time {
 // matches follows the documentation of operate.Filter.
 func (d delivery) matches(f operate.Filter, now time.Time) bool {
 	failure, ended := nested(d.stored, "error"), d.endedAt()
+	switch {
+	case f.State != operate.Retrying:
+	case d.previous != nil:
+		failure, ended = nested(d.previous, "error"), date(d.previous, "endedAt")
+	default:
+		failure = nested(nested(d.stored, "inherited"), "error")
+	}
 	text := strings.ToLower(document.Text(failure, "message") + "\n" + document.Text(failure, "code"))
 	inState := d.state(now) == cmp.Or(f.State, operate.Failed) || (f.State == operate.Pending && isPending(d.stored))
 	return inState && selects(f.Scope, d.Scope) && strings.Contains(text, strings.ToLower(f.ErrorContains)) &&
