@@ -26,9 +26,9 @@ type deliveryAction struct {
 
 var (
 	retryAction = deliveryAction{
-		kind: "retry", summary: "Give failed deliveries their next attempt, or run a waiting one now",
+		kind: "retry", summary: "Give failed deliveries their next attempt, or run waiting ones now",
 		example: `  fencepost retry --all --group billing --error 503 --reason "provider is back"`,
-		states:  []operate.State{operate.Failed, operate.Skipped, operate.Dismissed},
+		states:  []operate.State{operate.Failed, operate.Retrying, operate.Skipped, operate.Dismissed},
 		one:     (*operate.Client).Retry, all: (*operate.Client).RetryAll,
 	}
 	dismissAction = deliveryAction{
@@ -52,7 +52,7 @@ func (a *app) onDeliveries(action deliveryAction) *cobra.Command {
 			if len(args) > 1 || all == (len(args) == 1) {
 				return errors.New("expected either one event ID or --all")
 			}
-			for _, name := range []string{"topic", "state", "error", "since", "until"} {
+			for _, name := range []string{"topic", "key", "state", "error", "since", "until"} {
 				if !all && command.Flags().Changed(name) {
 					return fmt.Errorf("--%s needs --all", name)
 				}

@@ -32,7 +32,7 @@ func (a *app) connected(
 	return func(command *cobra.Command, args []string) error {
 		a.parsed = true
 		// An unset shell variable must not widen a selection.
-		for _, name := range []string{"group", "topic", "error", "since", "until"} {
+		for _, name := range []string{"group", "topic", "key", "error", "since", "until"} {
 			if f := command.Flag(name); f != nil && f.Changed && strings.TrimSpace(f.Value.String()) == "" {
 				return invalid("--%s is empty", name)
 			}

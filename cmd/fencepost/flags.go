@@ -35,9 +35,10 @@ func (s *selection) addFlags(command *cobra.Command, states ...operate.State) {
 	scopeFlags(command, &s.Scope)
 	flags := command.Flags()
 	flags.StringVar((*string)(&s.State), "state", string(operate.Failed), fmt.Sprint("one of ", states))
+	flags.StringVar(&s.OrderingKey, "key", "", "ordering `key`, in a topic that is ordered by key")
 	flags.StringVar(&s.ErrorContains, "error", "", "`text` in the error's message or code")
-	flags.StringVar(&s.since, "since", "", "ended, or dismissed, at or after this `time`: 90m (ago), or RFC 3339")
-	flags.StringVar(&s.until, "until", "", "ended, or dismissed, before this `time`")
+	flags.StringVar(&s.since, "since", "", "ended, last failed or dismissed at or after this `time`: 90m or 7d (ago), or RFC 3339")
+	flags.StringVar(&s.until, "until", "", "ended, last failed or dismissed before this `time`")
 }
 
 func (s *selection) parse() (err error) {

@@ -71,32 +71,12 @@ func printStatus(w io.Writer, topics []operate.TopicStatus) {
 		"SKIPPED", "OLDEST")
 	var notes []string
 	for _, t := range topics {
-		cells := []string{t.Group, t.Topic}
+		cells := []string{cmp.Or(t.Group, "-"), t.Topic}
 		for _, n := range []int{t.Undiscovered, t.Queued, t.Running, t.Abandoned, t.Retrying, t.Failed, t.Skipped} {
 			cells = append(cells, opsformat.Count(n))
 		}
 		row(w, append(cells, opsformat.Age(t.OldestAge))...)
-		name := t.Topic + " in " + t.Group
-		if t.Paused {
-			note := name + " is paused"
-			if n := len(t.Actions); n > 0 {
-				note += " " + describeAction(t.Actions[n-1])
-			}
-			notes = append(notes, note)
-		}
-		for _, warning := range t.Warnings {
-			notes = append(notes, "Warning: "+name+" "+warning)
-		}
-		if t.Stuck != "" && !t.Blocked() {
-			notes = append(notes, name+" "+t.Stuck)
-		}
-		if t.Blocked() {
-			note := name + " is blocked by event " + t.Head
-			if !t.HeadDueAt.IsZero() {
-				note += ", which is due at " + opsformat.Time(t.HeadDueAt)
-			}
-			notes = append(notes, note)
-		}
+		notes = append(notes, notesOf(t)...)
 	}
 	for i, note := range notes {
 		if i == 0 {
@@ -106,19 +86,60 @@ func printStatus(w io.Writer, topics []operate.TopicStatus) {
 	}
 }
 
+// notesOf returns what the counts of a topic do not say.
+func notesOf(t operate.TopicStatus) (notes []string) {
+	name := opsformat.TopicName(t.Scope)
+	if t.Paused {
+		note := name + " is paused"
+		if n := len(t.Actions); n > 0 {
+			note += " " + describeAction(t.Actions[n-1])
+		}
+		notes = append(notes, note)
+	}
+	for _, warning := range t.Warnings {
+		notes = append(notes, "Warning: "+name+" "+warning)
+	}
+	if t.Stuck != "" && !t.Blocked() {
+		notes = append(notes, name+" "+t.Stuck)
+	}
+	if t.Blocked() {
+		note := name + " is blocked by event " + t.Head
+		if !t.HeadDueAt.IsZero() {
+			note += ", which is due at " + opsformat.Time(t.HeadDueAt)
+		}
+		notes = append(notes, note)
+	} else if t.Retrying > 0 {
+		notes = append(notes, name+" "+opsformat.Retrying(t.Retrying))
+	}
+	if len(t.HeldKeys) > 0 {
+		notes = append(notes, fmt.Sprintf("%s is ordered by key, and failed deliveries hold the keys %q", name, t.HeldKeys))
+	} else if t.ByKey {
+		notes = append(notes, name+" is ordered by key")
+	}
+	return notes
+}
+
 func describeAction(a operate.Action) string {
 	return fmt.Sprintf("by %s at %s: %s", a.By, opsformat.Time(a.At), a.Reason)
 }
 
 func printPage(w io.Writer, page operate.Page) {
+	hasKeys := slices.ContainsFunc(page.Deliveries, func(d operate.Delivery) bool { return d.OrderingKey != "" })
+	const keyColumn = 3
+	line := func(cells ...string) {
+		if !hasKeys {
+			cells = slices.Delete(cells, keyColumn, keyColumn+1)
+		}
+		row(w, cells...)
+	}
 	if len(page.Deliveries) == 0 {
 		row(w, "No deliveries match.")
 	} else {
-		row(w, "EVENT", "GROUP", "TOPIC", "STATE", "ATTEMPT", "ENDED OR DUE", "LAST ERROR")
+		line("EVENT", "GROUP", "TOPIC", "KEY", "STATE", "ATTEMPT", "ENDED OR DUE", "LAST ERROR")
 	}
 	for _, d := range page.Deliveries {
 		failure := cmp.Or(d.Error, &operate.Failure{Message: "-"})
-		row(w, d.EventID, d.Group, d.Topic, string(d.State), strconv.Itoa(d.Attempt),
+		line(d.EventID, d.Group, d.Topic, cmp.Or(d.OrderingKey, "-"), string(d.State), strconv.Itoa(d.Attempt),
 			opsformat.Time(cmp.Or(d.EndedAt, d.DueAt)), opsformat.Shorten(60, failure.Message))
 	}
 	if page.Next != "" {
@@ -130,6 +151,9 @@ func printDetail(w io.Writer, d operate.Detail) {
 	row(w, "Event", d.EventID)
 	row(w, "Group", d.Group)
 	row(w, "Topic", d.Topic)
+	if d.OrderingKey != "" {
+		row(w, "Key", d.OrderingKey)
+	}
 	row(w, "State", string(d.State))
 	row(w, "Published", opsformat.Time(d.PublishedAt))
 	if d.Paused {
@@ -150,7 +174,7 @@ func printDetail(w io.Writer, d operate.Detail) {
 		row(w, "Action", action.Kind+" "+describeAction(action))
 	}
 	row(w)
-	row(w, "ATTEMPT", "STATE", "DUE", "ENDED", "ERROR")
+	row(w, "ATTEMPT", "STATE", "DUE", "ENDED", "WORKER", "ERROR")
 	for _, a := range d.Attempts {
 		failure := "-"
 		if a.Error != nil {
@@ -158,7 +182,8 @@ func printDetail(w io.Writer, d operate.Detail) {
 		} else if a.Snoozes > 0 {
 			failure = "snoozes: " + strconv.Itoa(a.Snoozes)
 		}
-		row(w, strconv.Itoa(a.Number), string(a.State), opsformat.Time(a.DueAt), opsformat.Time(a.EndedAt), failure)
+		row(w, strconv.Itoa(a.Number), string(a.State), opsformat.Time(a.DueAt), opsformat.Time(a.EndedAt),
+			cmp.Or(a.Worker, "-"), failure)
 	}
 	if d.Error != nil {
 		printBlock(w, "Stack", strings.ReplaceAll(d.Error.Stack, "\t", "    "))
@@ -180,6 +205,9 @@ type undelivered struct {
 func printUndelivered(w io.Writer, u undelivered) {
 	row(w, "Event", u.EventID)
 	row(w, "Topic", u.Event.Topic)
+	if u.Event.OrderingKey != "" {
+		row(w, "Key", u.Event.OrderingKey)
+	}
 	row(w, "Published", opsformat.Time(u.Event.PublishedAt))
 	row(w, "Note", opsformat.NoDelivery)
 	printBlock(w, "Headers", opsformat.JSON(u.Event.Headers))

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -48,15 +49,44 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	if text = strings.TrimSpace(text); text == "" {
 		return time.Time{}, nil
 	}
-	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+	if ago, err := time.ParseDuration(daysAsHours(text)); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
 	t, err := time.Parse(time.RFC3339, strings.Replace(text, " ", "T", 1))
 	if err != nil {
-		err = fmt.Errorf("%w: %q is neither a duration such as 90m or 48h "+
+		err = fmt.Errorf("%w: %q is neither a duration such as 90m or 7d "+
 			"nor a time with its zone such as 2026-01-31T09:00:00Z", operate.ErrInvalid, text)
 	}
 	return t, err
+}
+
+var leadingDays = regexp.MustCompile(`^(\d+(?:\.\d+)?)d(\d.*)?$`)
+
+// daysAsHours rewrites a duration that begins with days, such as 7d or 1d12h, which package time
+// does not read.
+func daysAsHours(text string) string {
+	match := leadingDays.FindStringSubmatch(text)
+	if match == nil {
+		return text
+	}
+	days, _ := strconv.ParseFloat(match[1], 64) // too many are infinite, which is no duration
+	return strconv.FormatFloat(24*days, 'f', -1, 64) + "h" + match[2]
+}
+
+// TopicName names a topic with its group, if it has one.
+func TopicName(scope operate.Scope) string {
+	if scope.Group == "" {
+		return scope.Topic
+	}
+	return scope.Topic + " in " + scope.Group
+}
+
+// Retrying says how many deliveries of a topic are retrying. It continues the topic's name.
+func Retrying(n int) string {
+	if n == 1 {
+		return "has 1 retrying delivery"
+	}
+	return "has " + Count(n) + " retrying deliveries"
 }
 
 // Deliveries is a count with its noun.

@@ -19,6 +19,11 @@ const (
 
 	contentPolicy = "default-src 'none'; style-src 'self'; img-src data:; form-action 'self'; " +
 		"base-uri 'none'; frame-ancestors 'none'"
+
+	howToSignIn = "Reload this page, and sign in with your name and the token as password.\n\n" +
+		"The token is in the address that \"fencepost console\" printed when it started, between the colon and the @.\n" +
+		"If that address has none, the token is the value of FENCEPOST_CONSOLE_TOKEN.\n" +
+		"In an application that mounts the console, it is console.Options.Token."
 )
 
 func (o Options) validate() error {
@@ -65,7 +70,7 @@ func (c *console) guard(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 		case c.Token != "":
 			header.Set("WWW-Authenticate", `Basic realm="Fencepost", charset="UTF-8"`)
-			http.Error(w, "sign in with your name, and the token as password", http.StatusUnauthorized)
+			http.Error(w, howToSignIn, http.StatusUnauthorized)
 		default:
 			http.Error(w, "sign in to the application first", http.StatusForbidden)
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // action has one URL, whose query names the target. GET is a dry run that asks for confirmation,
-// and POST applies it.
+// and POST applies it. The query's revision, from a dry run, refuses both once the target changes.
 type action struct {
 	kind, effect string
 	run          runner
@@ -26,7 +26,7 @@ type runner func(*operate.Client, context.Context, url.Values, operate.Request) 
 var actions = map[string]action{
 	"retry": {"retry", "Its next attempt is due at once, with the same event ID.",
 		on(refOf, (*operate.Client).Retry)},
-	"retry-all": {"retry", "Each gets its next attempt, with the same event ID.",
+	"retry-all": {"retry", "The next attempt of each is due at once, with the same event ID.",
 		on(filterOf, (*operate.Client).RetryAll)},
 	"skip": {"skip", "The event is not handled. An ordered topic goes on with the next one.",
 		on(refOf, (*operate.Client).Skip)},
@@ -51,13 +51,14 @@ func on[Target any](
 		if err != nil {
 			return operate.Result{}, err
 		}
+		r.Revision = query.Get("revision")
 		return act(c, ctx, target, r)
 	}
 }
 
 var errReadOnly = errors.New("actions need --allow-actions, or Options.AllowActions")
 
-// actionTimeout ends an action whose database does not answer.
+// actionTimeout ends an action whose database does not answer, if the client has no timeout.
 const actionTimeout = 15 * time.Minute
 
 type form struct {
@@ -99,13 +100,22 @@ func (c *console) plan(ctx context.Context, r *http.Request, a action, request o
 		return view{}, err
 	}
 	v := view{Title: opsformat.Outcome(a.kind, result, true), Result: result}
+	if result.Revision != "" {
+		query.Set("revision", result.Revision)
+	}
 	if !result.Until.IsZero() {
 		query.Set("until", result.Until.UTC().Format(time.RFC3339Nano))
 		filter.Until = result.Until
 		v.Summary, err = c.client.Summarize(ctx, filter)
 	}
+	counted := countedBy(result)
+	if filter.State == operate.Retrying {
+		// These leave the selection all the time, so no count would hold. The action omits those
+		// that have run, failed again or been skipped since.
+		counted = ""
+	}
 	if err == nil && result.Changed > 0 {
-		v.Form = a.form(r, query, request, countedBy(result))
+		v.Form = a.form(r, query, request, counted)
 	}
 	return v, err
 }
@@ -127,8 +137,11 @@ func (c *console) perform(a action) page {
 		}
 		return c.sent.once(r, func() (view, error) {
 			// On a second click the browser abandons the first request, whose action must go on.
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), actionTimeout)
+			ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
 			defer cancel()
+			// A deadline would replace the timeout that the driver gives each command.
+			limit := time.AfterFunc(actionTimeout, cancel)
+			defer limit.Stop()
 			return c.apply(ctx, r, a)
 		})
 	}

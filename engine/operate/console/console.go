@@ -53,6 +53,7 @@ func New(client *operate.Client, o Options) (http.Handler, error) {
 	mux.Handle("GET /{$}", c.serve(c.overview))
 	mux.Handle("GET /list", c.serve(c.list))
 	mux.Handle("GET /delivery", c.serve(c.lookUp))
+	mux.Handle("GET /payload", c.serve(c.payload))
 	for name, action := range actions {
 		mux.Handle("GET /"+name, c.serve(c.confirm(action)))
 		mux.Handle("POST /"+name, c.serve(c.perform(action)))

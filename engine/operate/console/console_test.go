@@ -77,7 +77,7 @@ func TestAccess(t *testing.T) {
 	for _, x := range []exchange{
 		{status: 200, text: "read-only"},
 		{host: "other.test", status: 403},
-		{options: locked, status: 401}, // on loopback too
+		{options: locked, status: 401, text: "FENCEPOST_CONSOLE_TOKEN"}, // on loopback too
 		{path: "retry-all", form: form, status: 403, text: "--allow-actions"},
 		{options: open, path: "retry-all?" + form, status: 200, text: "would retry 7"},
 		{options: open, path: "retry-all", form: form, header: "Origin: http://localhost:1", status: 403},
@@ -110,6 +110,15 @@ func TestPagesAndActions(t *testing.T) {
 		{path: "list?error=1042", status: 200, text: "Matches: <b>1</b>"},
 		{path: "list?state=<i>", status: 400, text: "&lt;i&gt;"},
 		{path: "list?since=yesterday", status: 400, text: "90m"},
+		{path: "list?since=7d+", status: 200, text: "Matches: <b>8</b>"},
+		{path: "list?since=999999999d", status: 400, text: "7d"},
+		{path: "list?state=failed+&group=billing+&topic=order.placed+&error=1042+", status: 200, text: "Matches: <b>1</b>"},
+		{path: "list?group=biling+", status: 404, text: "biling"},
+		{path: "list?state=queued&error=503&like=a&since=1h", status: 200, text: "by error and time was dropped"},
+		{path: "list?state=succeeded&error=503&since=1h", status: 200, text: "Matches: <b>6</b>"},
+		{path: "retry-all?state=queued&error=503", status: 400, text: "searched by error"},
+		{path: "payload?event=x", status: 404},
+		{status: 200, text: `href="list?state=dismissed"`},
 		{path: "list?after=x", status: 400, text: "page token"},
 		{path: "delivery?event=x", status: 404},
 		{path: "delivery" + order, status: 200, text: "2 groups"},

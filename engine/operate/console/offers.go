@@ -16,6 +16,8 @@ import (
 type offers struct {
 	Actions  []string
 	Refusals []string
+	// Revision is that of the delivery, if the actions are for one.
+	Revision string
 }
 
 // maxDryRun is how many matches a list tries a retry on. It would make a longer one slow.
@@ -31,7 +33,8 @@ func (c *console) offersOfDelivery(ctx context.Context, d operate.Detail) (o off
 		names = []string{"retry"}
 	case d.State == operate.Queued, d.State == operate.Retrying:
 		names = []string{"retry", "skip"}
-	case d.Head == d.EventID && d.State != operate.Pending:
+	case d.Head == d.EventID && d.State != operate.Pending,
+		d.OrderingKey != "" && d.State == operate.Pending && d.Attempt == 0: // behind its key's oldest
 		names = []string{"skip"}
 	}
 	target := url.Values{"group": {d.Group}, "event": {d.EventID}, "attempt": {strconv.Itoa(d.Attempt)}}
@@ -42,6 +45,7 @@ func (c *console) offersOfDelivery(ctx context.Context, d operate.Detail) (o off
 			return o, err
 		case result.Changed > 0:
 			o.Actions = append(o.Actions, name)
+			o.Revision = result.Revision
 		case err != nil && d.DueAt.IsZero(): // nobody wonders why a due attempt needs no retry
 			reason := strings.TrimPrefix(err.Error(), operate.ErrRefused.Error()+": ")
 			o.Refusals = append(o.Refusals, "No "+name+" is possible: "+reason)
@@ -52,7 +56,7 @@ func (c *console) offersOfDelivery(ctx context.Context, d operate.Detail) (o off
 
 // offersOfList tries a retry of all matches. A failed delivery can always be dismissed.
 func (c *console) offersOfList(ctx context.Context, f operate.Filter, s operate.Summary) (o offers, err error) {
-	if !f.State.Retryable() || s.Count == 0 {
+	if !hasErrors(f.State) || s.Count == 0 {
 		return o, nil
 	}
 	plan := operate.Result{Changed: s.Count - s.AtMostOnce}

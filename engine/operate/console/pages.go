@@ -1,7 +1,7 @@
 package console
 
 import (
-	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -22,13 +22,20 @@ func (c *console) overview(r *http.Request) (view, error) {
 	return view{template: "overview", Title: headline(topics), Topics: topics}, nil
 }
 
-// headline counts the failures, and names each topic that is stuck or paused.
+// headline counts the failures, and names each topic that is retrying, stuck or paused.
 func headline(topics []operate.TopicStatus) string {
 	failed := 0
 	var parts []string
 	for _, t := range topics {
 		failed += t.Failed
-		name := t.Topic + " in " + t.Group
+		name := opsformat.TopicName(t.Scope)
+		switch {
+		case t.Retrying == 0:
+		case !t.Blocked():
+			parts = append(parts, name+" "+opsformat.Retrying(t.Retrying))
+		case t.Stuck == "":
+			parts = append(parts, name+" is blocked by a retrying delivery")
+		}
 		if t.Stuck != "" {
 			parts = append(parts, name+" "+t.Stuck)
 		}
@@ -46,11 +53,13 @@ func headline(topics []operate.TopicStatus) string {
 }
 
 func (c *console) list(r *http.Request) (v view, err error) {
-	query := r.URL.Query()
-	v = view{template: "list", Title: "Deliveries"}
-	v.Filter, err = filterOf(query)
-	if err == nil {
-		v.Page, err = c.client.List(r.Context(), operate.Query{Filter: v.Filter, After: query.Get("after")})
+	v = view{template: "list", Title: "Deliveries", Query: r.URL.Query()}
+	trim(v.Query, "state", "error")
+	v.Notice = dropUnsuitable(v.Query)
+	v.Filter, v.Page, err = c.readPage(r.Context(), v.Query)
+	// The name of a group or a topic may end in a space, so it is first tried as it was typed.
+	if errors.Is(err, operate.ErrNotFound) && trim(v.Query, "group", "topic") {
+		v.Filter, v.Page, err = c.readPage(r.Context(), v.Query)
 	}
 	if err == nil {
 		v.Title = capital(string(v.Filter.State)) + " deliveries"
@@ -60,6 +69,25 @@ func (c *console) list(r *http.Request) (v view, err error) {
 		v.Offers, err = c.offersOfList(r.Context(), v.Filter, v.Summary)
 	}
 	return v, err
+}
+
+func (c *console) readPage(ctx context.Context, query url.Values) (operate.Filter, operate.Page, error) {
+	filter, err := filterOf(query)
+	if err != nil {
+		return filter, operate.Page{}, err
+	}
+	found, err := c.client.List(ctx, operate.Query{Filter: filter, After: query.Get("after")})
+	return filter, found, err
+}
+
+// payload shows the whole payload and headers of an event, which its page may have cut.
+func (c *console) payload(r *http.Request) (view, error) {
+	ref, _ := refOf(r.URL.Query())
+	event, err := c.client.Event(r.Context(), ref.EventID)
+	if err != nil {
+		return view{}, err
+	}
+	return view{template: "whole", Title: "Payload of event " + ref.EventID, EventID: ref.EventID, Event: event}, nil
 }
 
 func capital(word string) string { return strings.ToUpper(word[:1]) + word[1:] }
@@ -75,7 +103,7 @@ func (c *console) lookUp(r *http.Request) (view, error) {
 	if err != nil {
 		return view{}, err
 	}
-	return view{template: "event", Title: "Event " + ref.EventID, Event: event}, nil
+	return view{template: "event", Title: "Event " + ref.EventID, EventID: ref.EventID, Event: event}, nil
 }
 
 func (c *console) delivery(r *http.Request) (view, error) {
@@ -97,7 +125,10 @@ func (c *console) delivery(r *http.Request) (view, error) {
 	if err != nil {
 		return view{}, err
 	}
-	v := view{template: "delivery", Title: "Event " + d.EventID, Detail: d, Refresh: nextLoad(r.URL.Query(), d)}
+	v := view{
+		template: "delivery", Title: "Event " + d.EventID, Detail: d, EventID: d.EventID, Event: d.Event,
+		Refresh: nextLoad(r.URL.Query(), d),
+	}
 	if c.AllowActions {
 		v.Offers, err = c.offersOfDelivery(r.Context(), d)
 	}
@@ -119,26 +150,4 @@ func nextLoad(query url.Values, d operate.Detail) string {
 		return ""
 	}
 	return address("delivery", query, []string{"follow", strconv.Itoa(loads + 1)})
-}
-
-func scopeOf(query url.Values) operate.Scope {
-	return operate.Scope{Group: query.Get("group"), Topic: query.Get("topic")}
-}
-
-func filterOf(query url.Values) (operate.Filter, error) {
-	since, sinceErr := opsformat.ParseTime(query.Get("since"), time.Now())
-	until, untilErr := opsformat.ParseTime(query.Get("until"), time.Now())
-	return operate.Filter{
-		Scope: scopeOf(query), State: cmp.Or(operate.State(query.Get("state")), operate.Failed),
-		ErrorContains: query.Get("error"), ErrorKey: query.Get("like"), Since: since, Until: until,
-	}, cmp.Or(sinceErr, untilErr)
-}
-
-func refOf(query url.Values) (operate.Ref, error) {
-	attempt, err := strconv.Atoi(cmp.Or(query.Get("attempt"), "0"))
-	if err != nil {
-		err = fmt.Errorf("%w: attempt %q is not a number", operate.ErrInvalid, query.Get("attempt"))
-	}
-	event := strings.TrimSpace(query.Get("event"))
-	return operate.Ref{Group: query.Get("group"), EventID: event, Attempt: attempt}, err
 }

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -24,8 +25,9 @@ type view struct {
 
 	Title        string
 	AllowActions bool
-	Refresh      string // the address to load next, if any
-	Query        url.Values
+	Refresh      string     // the address to load next, if any
+	Self         string     // the page's name in links
+	Query        url.Values // the request's, unless the page has corrected it
 	Notice       string
 	Problem      string
 
@@ -34,7 +36,8 @@ type view struct {
 	Page    operate.Page
 	Summary operate.Summary
 	Detail  operate.Detail
-	Event   *operate.Event // without a delivery
+	EventID string
+	Event   *operate.Event // nil if it has expired
 	Offers  offers
 	Form    *form
 	Result  operate.Result
@@ -42,6 +45,9 @@ type view struct {
 
 // shownErrors is how many groups of errors a page lists.
 const shownErrors = 10
+
+// shownPayload is how many characters of a payload or of headers an event's page has.
+const shownPayload = 100_000
 
 // Errors returns the most frequent groups.
 func (v view) Errors() []operate.ErrorGroup {
@@ -61,6 +67,28 @@ func (v view) OtherErrors() string {
 		return "1 more row is left out, with " + opsformat.Deliveries(deliveries) + "."
 	}
 	return fmt.Sprintf("%d more rows are left out, with %s.", len(others), opsformat.Deliveries(deliveries))
+}
+
+// Messages returns the exact messages of a confirmation, unless its rows of errors show them all.
+func (v view) Messages() []operate.ErrorGroup {
+	for _, message := range v.Summary.Messages {
+		isRow := func(row operate.ErrorGroup) bool { return row.Code == message.Code && row.Message == message.Message }
+		if !slices.ContainsFunc(v.Errors(), isRow) {
+			return v.Summary.Messages
+		}
+	}
+	return nil
+}
+
+// OtherMessages counts the deliveries whose messages the summary leaves out.
+func (v view) OtherMessages() (n int) {
+	for _, row := range v.Summary.Errors {
+		n += row.Count
+	}
+	for _, message := range v.Summary.Messages {
+		n -= message.Count
+	}
+	return n
 }
 
 // With links to a page with this page's parameters, some of them replaced.
@@ -85,12 +113,19 @@ func address(page string, query url.Values, pairs []string) string {
 type count struct {
 	State operate.State
 	N     int
+	// Listed is the state of the list to which it links.
+	Listed operate.State
 }
 
 func counts(t operate.TopicStatus) []count {
+	of := func(state operate.State, n int) count { return count{State: state, N: n, Listed: state} }
+	queued := of(operate.Queued, t.Queued)
+	if t.ByKey { // a delivery behind its key's oldest has no attempt, so its state is pending
+		queued.Listed = operate.Pending
+	}
 	return []count{
-		{operate.Queued, t.Queued}, {operate.Running, t.Running}, {operate.Abandoned, t.Abandoned},
-		{operate.Retrying, t.Retrying}, {operate.Failed, t.Failed}, {operate.Skipped, t.Skipped},
+		queued, of(operate.Running, t.Running), of(operate.Abandoned, t.Abandoned),
+		of(operate.Retrying, t.Retrying), of(operate.Failed, t.Failed), of(operate.Skipped, t.Skipped),
 	}
 }
 
@@ -98,6 +133,7 @@ var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"link": link, "contains": strings.Contains, "counts": counts, "states": operate.States,
 	"age": opsformat.Age, "count": opsformat.Count, "time": opsformat.Time, "json": opsformat.JSON,
 	"shorten": opsformat.Shorten, "deliveries": opsformat.Deliveries,
+	"cut":        func(text string) string { return opsformat.Shorten(shownPayload, text) },
 	"noDelivery": func() string { return opsformat.NoDelivery },
 	"latest":     func(all []operate.Action) []operate.Action { return all[max(0, len(all)-1):] },
 }).ParseFS(files, "pages.html"))
@@ -117,7 +153,10 @@ func (c *console) serve(build page) http.HandlerFunc {
 		if err != nil {
 			v.Problem = redact.Text(err.Error())
 		}
-		v.Title, v.AllowActions, v.Query = cmp.Or(v.Title, title), c.AllowActions, r.URL.Query()
+		v.Title, v.AllowActions, v.Self = cmp.Or(v.Title, title), c.AllowActions, path.Base(r.URL.Path)
+		if v.Query == nil {
+			v.Query = r.URL.Query()
+		}
 		var body bytes.Buffer
 		if err := pages.ExecuteTemplate(&body, cmp.Or(v.template, "result"), v); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)

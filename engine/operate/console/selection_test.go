@@ -36,6 +36,7 @@ func must[T any](value T, err error) T {
 // desk is a console for one topic, whose handler fails with each event's text, or hangs.
 type desk struct {
 	*testing.T
+	uri      string
 	database *mongo.Database
 	engine   *engine.Engine
 	client   *operate.Client
@@ -50,7 +51,7 @@ var (
 // atDesk runs the test on the model and on a real server.
 func atDesk(t *testing.T, o engine.SubscribeOptions, test func(d *desk)) {
 	testmongo.Both(t, func(t *testing.T, uri string) {
-		d := &desk{T: t, database: testmongo.Database(t, uri)}
+		d := &desk{T: t, uri: uri, database: testmongo.Database(t, uri)}
 		store := mongostore.New(d.database)
 		d.engine = must(engine.Open(t.Context(), engine.Options{
 			Store: store, ConsumerGroup: "shop", PollInterval: 50 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
@@ -59,12 +60,12 @@ func atDesk(t *testing.T, o engine.SubscribeOptions, test func(d *desk)) {
 		release := make(chan struct{})
 		defer close(release)
 		must(jobs.Subscribe(t.Context(), d.engine, o, func(_ context.Context, event engine.Event[string]) error {
-			switch event.Data {
-			case "hang":
+			switch {
+			case event.Data == "hang":
 				<-release
 				return nil
-			case "later":
-				return errors.New("not now")
+			case strings.HasPrefix(event.Data, "later"):
+				return errors.New(event.Data)
 			}
 			return engine.Permanent(errors.New(event.Data))
 		}))
@@ -258,7 +259,8 @@ func TestTheHeadlineNamesAHungHandler(t *testing.T) {
 			bson.M{"$set": bson.M{"startedAt": time.Now().Add(-5 * time.Minute)}}))
 		d.has(d.get(""), "<h1>No failed deliveries; jobs in shop has a handler that has run for 5m")
 		page := d.get("delivery?event=" + id)
-		d.has(page, "No skip is possible: attempt 1 is running")
+		worker := must(d.client.Show(d.Context(), operate.Ref{EventID: id})).Attempts[0].Worker
+		d.has(page, "No skip is possible: attempt 1 is running", `Worker <span class="id">`+html.EscapeString(worker))
 		d.lacks(page, "skip…")
 	})
 }
@@ -267,10 +269,10 @@ func TestTheHeadlineNamesATopicWithoutAReplica(t *testing.T) {
 	atDesk(t, failOnce, func(d *desk) {
 		id := d.fail("a")[0]
 		must(d.client.Retry(d.Context(), operate.Ref{EventID: id}, operate.Request{By: "other", Reason: "test"}))
-		d.has(d.get(""), "<h1>No failed deliveries</h1>")
-		for _, field := range []string{"nextAttemptAt", "startedAt"} {
+		d.has(d.get(""), "<h1>No failed deliveries; jobs in shop has 1 retrying delivery</h1>")
+		for _, field := range []string{"nextAttemptAt", "startedAt", "endedAt"} {
 			must(d.database.Collection("orionjs.pulse.history").UpdateMany(d.Context(), bson.M{field: bson.M{"$exists": true}},
-				bson.M{"$set": bson.M{field: time.Now().Add(-time.Minute)}}))
+				bson.M{"$set": bson.M{field: time.Now().Add(-5 * time.Minute)}}))
 		}
 		d.has(d.get(""), "jobs in shop has no replica at work</h1>")
 		d.has(d.get("delivery?follow=1&event="+id), "follow=2")

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/engine/operate"
+)
+
+func wantPrinted[T any](t *testing.T, write func(io.Writer, T), value T, parts ...string) {
+	t.Helper()
+	var out strings.Builder
+	write(&out, value)
+	for _, part := range parts {
+		if !strings.Contains(out.String(), part) {
+			t.Errorf("%q is missing from:\n%s", part, &out)
+		}
+	}
+}
+
+func TestStatusNamesRetriesKeysAndTopicsWithoutAGroup(t *testing.T) {
+	wantPrinted(t, printStatus, []operate.TopicStatus{
+		{Scope: operate.Scope{Topic: "typo"}, Undiscovered: 2, Warnings: []string{"has no group"}},
+		{Scope: operate.Scope{Group: "shop", Topic: "jobs"}, Retrying: 120, ByKey: true, HeldKeys: []string{"", "a b"}},
+	}, "-\ttypo\t2\t", "Warning: typo has no group", "jobs in shop has 120 retrying deliveries", `the keys ["" "a b"]`)
+}
+
+func TestListAndShowNameKeysAndWorkers(t *testing.T) {
+	d := operate.Delivery{Scope: operate.Scope{Group: "shop", Topic: "jobs"}, State: operate.Running}
+	wantPrinted(t, printPage, operate.Page{Deliveries: []operate.Delivery{d}}, "TOPIC\tSTATE", "jobs\trunning")
+	d.OrderingKey = "account-7"
+	wantPrinted(t, printPage, operate.Page{Deliveries: []operate.Delivery{d}}, "TOPIC\tKEY\tSTATE", "jobs\taccount-7\trunning")
+	wantPrinted(t, printDetail, operate.Detail{Delivery: d, Attempts: []operate.Attempt{{Number: 1, Worker: "web-3"}}},
+		"Key\taccount-7", "\tweb-3\t")
+}
