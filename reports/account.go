@@ -5,6 +5,7 @@ package reports
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -40,6 +41,8 @@ func isTurningPoint(event *journal.Event) bool {
 	switch event.Kind {
 	case journal.HandlerStarted, journal.EffectPerformed, journal.EffectForgotten:
 		return true
+	case journal.ErrorReported: // a late result that was refused leaves no write
+		return strings.Contains(event.Data.(*journal.Problem).Error, engine.ErrLeaseLost.Error())
 	case journal.Wrote:
 		point := store.Point(event.Data.(*journal.Write).Point)
 		return point == protocol.Reap || point == protocol.DeliverySucceed || point == protocol.DeliveryFail

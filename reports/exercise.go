@@ -86,5 +86,16 @@ func UncheckedOf(all explore.Exercised) string {
 		return ""
 	}
 	slices.SortStableFunc(ids, properties.CompareIDs)
-	return "Not exercised, or always excused: " + strings.Join(ids, ", ") + "."
+	return "Not exercised, or always excused: " + NameInvariants(ids...) + "."
+}
+
+// NameInvariants lists invariants by their IDs and their plain names, as in "I3 fencing".
+func NameInvariants(ids ...string) string {
+	all, titles := properties.Everything(), slices.Clone(ids)
+	for i, id := range ids {
+		if at := slices.IndexFunc(all, func(p properties.Property) bool { return p.ID == id }); at >= 0 {
+			titles[i] = properties.Plain(id + " " + all[at].Name)
+		}
+	}
+	return strings.Join(titles, ", ")
 }

@@ -63,7 +63,7 @@ func TestMergedResultsAndSummariesShowWhatWasNotChecked(t *testing.T) {
 	}
 	for _, write := range []func(io.Writer, []Result) error{filtered(writeMarkdown), filtered(writeOverview)} {
 		var out strings.Builder
-		if err := write(&out, []Result{all}); err != nil || !strings.Contains(out.String(), "Not exercised, or always excused: I6.") {
+		if err := write(&out, []Result{all}); err != nil || !strings.Contains(out.String(), "Not exercised, or always excused: I6 exactly one next attempt.") {
 			t.Errorf("%v\n%s", err, out.String())
 		}
 	}

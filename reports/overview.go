@@ -16,6 +16,7 @@ import (
 type overview struct {
 	Status            Status
 	Verdict, Headline string
+	Unchecked         string // the invariants that had nothing to judge
 	Runs              int
 	Causes            []Cause
 	Margins           []marginRow
@@ -118,9 +119,23 @@ func overviewOf(all report) *overview {
 		o.Headline = fmt.Sprintf("%d of %d were not checked; nothing else was violated.", counts[Skipped], len(results))
 	}
 	if o.Status != Violated {
-		o.Headline = strings.TrimSpace(o.Headline + " " + Unchecked(results...))
+		o.Unchecked = Unchecked(results...)
 	}
 	return o
+}
+
+// nameMutant says whether the runs have killed the mutant that was planted in them. With a
+// survivor, it is no good news that nothing was violated.
+func (o *overview) nameMutant(name string) {
+	if slices.ContainsFunc(o.Results, func(r Result) bool { return r.Failed > 0 }) {
+		o.Verdict = "The mutant " + name + " is killed: " + o.Verdict
+		return
+	}
+	o.Verdict = "The mutant " + name + " has survived"
+	o.Headline = o.Verdict + ". " + o.Headline
+	if o.Status == Holds {
+		o.Status = Skipped
+	}
 }
 
 // describeSuccess is the headline of results that all hold. That of a mutant holds because an

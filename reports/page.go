@@ -42,6 +42,20 @@ func PageOf(run *scenarios.Run, bug scenarios.Bug, result Result) *Page {
 	return p
 }
 
+// LeadWith makes the page about the first violation of the invariant with this ID, if the run has
+// one. The run's other violations follow it.
+func (p *Page) LeadWith(id string) {
+	if p.Failure == nil || id == "" {
+		return
+	}
+	for _, v := range p.Failure.Outcome.Violations {
+		if idOf(v.Property) == id {
+			p.Failure.Violation = v
+			return
+		}
+	}
+}
+
 // rerun returns the subject that repeats the run; nil for a stored journal, which this build would
 // attribute to the wrong source lines.
 func rerun(run *scenarios.Run, bug scenarios.Bug) explore.Subject {

@@ -21,6 +21,8 @@ const (
 	buildComment = "# build "
 	// mutantComment is one for the same reason.
 	mutantComment = "# mutant "
+	// violationComment is one too.
+	violationComment = "# violation "
 )
 
 // ErrReplayFile is wrapped by every error about a replay file that cannot be read.
@@ -43,6 +45,8 @@ type Replay struct {
 	Build string
 	// Mutant names the bug that was planted in the run, if any.
 	Mutant string
+	// Violation is the ID of the invariant for which a search has saved the run, if any.
+	Violation string
 
 	stalled    []stalledProcess
 	lines      journalfile.Lines
@@ -109,6 +113,9 @@ func (r *Replay) inputs() string {
 	}
 	if r.Mutant != "" {
 		fmt.Fprintln(w, mutantComment+r.Mutant)
+	}
+	if r.Violation != "" {
+		fmt.Fprintln(w, violationComment+r.Violation)
 	}
 	if r.Scenario != "" {
 		fmt.Fprintf(w, "scenario %s\nvariant %s\n", r.Scenario, r.Variant)

@@ -45,8 +45,9 @@ func headOf(path string) string {
 }
 
 var (
-	buildLine  = regexp.MustCompile(`(?m)^` + buildComment + `(\w+)`)
-	mutantLine = regexp.MustCompile(`(?m)^` + mutantComment + `([\w-]+)\s*$`)
+	buildLine     = regexp.MustCompile(`(?m)^` + buildComment + `(\w+)`)
+	mutantLine    = regexp.MustCompile(`(?m)^` + mutantComment + `([\w-]+)\s*$`)
+	violationLine = regexp.MustCompile(`(?m)^` + violationComment + `(\w+)\s*$`)
 )
 
 // MutantOf returns the name of the mutant in a saved run. It is empty if there is none, or if the
@@ -71,6 +72,7 @@ func ReadReplay(in io.Reader) (*Replay, error) {
 	text := r.comments.String()
 	r.Build = commentIn(text, buildLine)
 	r.Mutant = commentIn(text, mutantLine)
+	r.Violation = commentIn(text, violationLine)
 	r.stalled = readStalled(text)
 	var err error
 	r.Plan, err = faults.Parse(r.plan.String())

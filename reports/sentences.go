@@ -183,9 +183,16 @@ func (t *engineView) describeWrite(write *journal.Write) string {
 	return ""
 }
 
+// attemptOutcome is the stored status of an attempt, or the code of its error if it has failed. A
+// status that contradicts the error is shown with it, since the engine goes by the status.
 func attemptOutcome(attempt bson.D) string {
-	if failure, failed := document.Get(attempt, "error").(bson.D); failed {
+	status := document.Text(attempt, "status")
+	failure, hasError := document.Get(attempt, "error").(bson.D)
+	switch {
+	case !hasError:
+		return status
+	case status == "error":
 		return document.Text(failure, "code")
 	}
-	return document.Text(attempt, "status")
+	return status + ", despite " + document.Text(failure, "code")
 }

@@ -205,6 +205,9 @@ func link(results []Result, f Found, page string) {
 // overview builds the overview and writes the pages of the examples.
 func (s *Sweep) overview(folder string, results []Result) (*overview, error) {
 	o := overviewOf(reportOf(results))
+	if s.Mutant.Name != "" {
+		o.nameMutant(s.Mutant.Name)
+	}
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	if s.covered == nil {

@@ -70,7 +70,7 @@ func TestSeveralRunsOfAScenarioSayWhatTheyDidNotCheck(t *testing.T) {
 	folder := t.TempDir()
 	exit, out, stderr := simrun("--scenario", "no-faults", "--runs", "3", "--report", folder)
 	junit, err := os.ReadFile(filepath.Join(folder, "junit.xml"))
-	if exit != exitHolds || err != nil || !strings.Contains(out, "Not exercised, or always excused: I6, ") ||
+	if exit != exitHolds || err != nil || !strings.Contains(out, "Not exercised, or always excused: I6 exactly one next attempt, ") ||
 		!strings.Contains(string(junit), `<skipped message="not exercised"`) {
 		t.Errorf("exit %d, %v: %s%s\n%s", exit, err, out, stderr, junit)
 	}

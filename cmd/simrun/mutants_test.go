@@ -15,10 +15,17 @@ import (
 
 func TestSearchPassesIfASourceMutantSurvives(t *testing.T) {
 	t.Parallel()
-	exit, out, stderr := simrun("explore", "--runs", "1", "--mutant", "head-left", "--save", t.TempDir())
+	report := t.TempDir()
+	exit, out, stderr := simrun("explore", "--runs", "1", "--mutant", "head-left", "--save", t.TempDir(), "--report", report)
 	if exit != exitHolds || stderr != "" || !strings.Contains(out, "1 runs") {
 		t.Errorf("exit %d, %s\n%s", exit, stderr, out)
 	}
+	index := readFile(t, filepath.Join(report, "index.html"))
+	for _, text := range []string{out, index, readFile(t, filepath.Join(report, "summary.md"))} {
+		wantParts(t, text, "was planted in every run, and has survived")
+	}
+	wantParts(t, index, "<h1>The mutant head-left has survived.")
+	wantNone(t, index, "Everything holds")
 }
 
 func TestSourceMutantsRequireACheckout(t *testing.T) {

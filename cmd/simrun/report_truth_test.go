@@ -2,6 +2,7 @@ package main
 
 import (
 	"html"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 
 var (
 	commandOfPage  = regexp.MustCompile(`<div id="again">\s*<pre>[^<]*simrun ([^<]*)</pre>`)
+	verdictOfPage  = regexp.MustCompile(`class="verdict">([^<]*)`)
 	timesInIndex   = regexp.MustCompile(`<span>(\d+)×, in`)
 	timesInSummary = regexp.MustCompile(`(\d+) violations`)
 )
@@ -23,6 +25,8 @@ func TestTheReportOfAMutantsSearchAgreesWithTheTerminal(t *testing.T) {
 	if exit != exitViolated {
 		t.Fatal(exit, out, stderr)
 	}
+	wantParts(t, out, "the mutant failure-as-success was planted in every run, and is killed", ": success, despite handler_error")
+	wantParts(t, readFile(t, filepath.Join(report, "index.html")), "The mutant failure-as-success is killed")
 	shown := 0
 	for _, match := range timesInIndex.FindAllStringSubmatch(readFile(t, filepath.Join(report, "index.html")), -1) {
 		times, _ := strconv.Atoi(match[1])
@@ -57,6 +61,39 @@ func TestTheReportOfAMutantsSearchAgreesWithTheTerminal(t *testing.T) {
 	if !regexp.MustCompile(`FAIL .*\bE\d`).MatchString(out) {
 		t.Errorf("no violation names its event as the timeline does:\n%s", out)
 	}
+	for _, file := range files {
+		wantPageLeadsWithItsViolation(t, file)
+	}
+}
+
+// wantPageLeadsWithItsViolation checks a saved run under another name, and as earlier releases
+// wrote it, with the invariant only in its name.
+func wantPageLeadsWithItsViolation(t *testing.T, saved string) {
+	t.Helper()
+	name, text := filepath.Base(saved), readFile(t, saved)
+	id := strings.Split(name, "-")[1]
+	comment := "# violation " + id + "\n"
+	wantParts(t, text, comment)
+	for name, text := range map[string]string{"renamed.txt": text, name: strings.Replace(text, comment, "", 1)} {
+		path, report := filepath.Join(t.TempDir(), name), t.TempDir()
+		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
+			t.Fatal(err)
+		}
+		simrun("replay", path, "--report", report)
+		verdict := verdictOfPage.FindStringSubmatch(readFile(t, filepath.Join(report, "index.html")))
+		if verdict == nil || !strings.Contains(verdict[1], id+" ") {
+			t.Errorf("%s was saved for %s, and its page says %q", name, id, verdict)
+		}
+	}
+}
+
+func TestTheAccountOfAStalledHeartbeatHasTheRefusedResult(t *testing.T) {
+	folder := t.TempDir()
+	if exit, out, stderr := simrun("--scenario", "heartbeat-stall", "--report", folder); exit != exitHolds {
+		t.Fatal(exit, out, stderr)
+	}
+	wantInOrder(t, readFile(t, filepath.Join(folder, "index.html")),
+		"What happened", "worker_lost", "its success was fenced out", "attempt 2", "The guarantees")
 }
 
 func TestTheReportOfAMutantSaysThatItWasKilled(t *testing.T) {

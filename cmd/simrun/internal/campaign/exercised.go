@@ -46,7 +46,7 @@ func (r *searchResult) exerciseTable() string {
 		b.WriteString("\n")
 	}
 	if len(never) > 0 {
-		fmt.Fprintf(&b, "  not exercised: %s\n", strings.Join(never, ", "))
+		fmt.Fprintf(&b, "  not exercised: %s\n", reports.NameInvariants(never...))
 	}
 	return b.String()
 }

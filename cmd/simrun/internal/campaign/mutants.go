@@ -45,7 +45,7 @@ func RunMutants(ctx context.Context, selected []*mutants.Mutant, shrink bool, st
 func MutantResults(tested []planting.Result) (results []reports.Result) {
 	for _, r := range tested {
 		check := reports.Check{Name: "is found", Statement: "The mutant is killed by the invariant that targets it."}
-		note := fmt.Sprintf("Killed by %s in run %d.", r.Caught, r.Runs)
+		note := fmt.Sprintf("Killed by %s in run %d.", reports.NameInvariants(r.Caught), r.Runs)
 		if r.Survived != "" {
 			check.Violations = []reports.Violation{{What: r.Survived}}
 			note = ""

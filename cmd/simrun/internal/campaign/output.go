@@ -57,8 +57,9 @@ func PrintReportFiles(out io.Writer, folder string) error {
 	return err
 }
 
-// reportRun writes a run's HTML page and its machine-readable reports.
-func reportRun(folder string, run *scenarios.Run, mutant *mutants.Mutant) error {
+// reportRun writes a run's HTML page and its machine-readable reports. The page leads with the
+// invariant that has the ID violation, unless that is "".
+func reportRun(folder string, run *scenarios.Run, mutant *mutants.Mutant, violation string) error {
 	if folder == "" {
 		return nil
 	}
@@ -70,5 +71,7 @@ func reportRun(folder string, run *scenarios.Run, mutant *mutants.Mutant) error 
 	if err := reports.WriteFiles(folder, []reports.Result{result}); err != nil {
 		return err
 	}
-	return writeFile(filepath.Join(folder, "index.html"), reports.PageOf(run, bug, result).Write)
+	page := reports.PageOf(run, bug, result)
+	page.LeadWith(violation)
+	return writeFile(filepath.Join(folder, "index.html"), page.Write)
 }

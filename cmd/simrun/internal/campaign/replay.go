@@ -1,11 +1,14 @@
 package campaign
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 
@@ -33,12 +36,25 @@ var buildID = sync.OnceValue(func() string {
 	return hex.EncodeToString(digest.Sum(nil))
 })
 
-func writeReplay(path string, run *scenarios.Run, mutant *mutants.Mutant) error {
+// writeReplay saves a run. violation is the ID of the invariant for which it is saved, or "".
+func writeReplay(path string, run *scenarios.Run, mutant *mutants.Mutant, violation string) error {
 	saved := reports.NewReplay(run)
 	saved.Build = buildID()
 	saved.Mutant = reported(mutant).Name
+	saved.Violation = violation
 	return writeFile(path, saved.Write)
 }
+
+// violationInName returns the ID that a search has put into the name of a saved run, or "". The
+// files of earlier releases have it only there.
+func violationInName(path string) string {
+	if match := savedName.FindStringSubmatch(filepath.Base(path)); match != nil {
+		return match[1]
+	}
+	return ""
+}
+
+var savedName = regexp.MustCompile(`^fencepost-(\w+)-[0-9a-f]{8}\.txt$`)
 
 // savedRun is a replay file and the result of rerunning its plan with this build.
 type savedRun struct {
@@ -63,6 +79,7 @@ func openRun(path string, mutant *mutants.Mutant) (_ *savedRun, err error) {
 	if s.file, err = reports.ReadReplay(file); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+	s.file.Violation = cmp.Or(s.file.Violation, violationInName(path))
 	s.rerun, s.differs = s.runAgain()
 	if err := s.file.Verify(); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrDiffers, path, errors.Join(err, s.differs))
@@ -107,7 +124,7 @@ func (l *Replay) Run(path string, out io.Writer) (holds bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if err := errors.Join(reportRun(l.Report, s.shown, s.mutant), writeTrace(l.Trace, s.shown)); err != nil {
+	if err := errors.Join(reportRun(l.Report, s.shown, s.mutant, s.file.Violation), writeTrace(l.Trace, s.shown)); err != nil {
 		return false, err
 	}
 	if shown, err := l.show(out, s.shown); shown || err != nil {

@@ -78,5 +78,5 @@ func (folder runFolder) Save(failure *finding.Failure, _ faults.Plan) (string, e
 	}
 	run := explore.FailureOf(failure).Outcome.Run
 	path := filepath.Join(folder.path, folder.prefix(failure.Violation)+"-"+run.Journal.Hash()[:8]+".txt")
-	return path, writeReplay(path, run, folder.mutant)
+	return path, writeReplay(path, run, folder.mutant, invariantID(failure.Violation))
 }

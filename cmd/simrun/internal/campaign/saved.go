@@ -29,8 +29,10 @@ func Pages(path string, mutant *mutants.Mutant) (http.Handler, error) {
 		return nil, err
 	}
 	run, bug := saved.shown, BugOf(saved.mutant)
+	ofRun := reports.PageOf(run, bug, reports.Checked(run, bug))
+	ofRun.LeadWith(saved.file.Violation)
 	var page bytes.Buffer
-	if err := reports.PageOf(run, bug, reports.Checked(run, bug)).Write(&page); err != nil {
+	if err := ofRun.Write(&page); err != nil {
 		return nil, err
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -68,6 +70,7 @@ func ReportSaved(folders []string, to string, mutant *mutants.Mutant, out io.Wri
 		result := reports.Checked(run, bug)
 		result.Kind, result.Name, result.Page = "run", name, pageName(name, taken)
 		page := reports.PageOf(run, bug, result)
+		page.LeadWith(saved.file.Violation)
 		page.HasIndex = true
 		if err := writeFile(filepath.Join(to, result.Page), page.Write); err != nil {
 			return false, err

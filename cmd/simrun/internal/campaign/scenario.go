@@ -46,7 +46,7 @@ func (r *Scenario) Run(out, stderr io.Writer) (holds bool, err error) {
 	if err := r.saveRun(run); err != nil {
 		return false, err
 	}
-	if err := errors.Join(reportRun(r.Report, run, nil), writeTrace(r.Trace, run)); err != nil {
+	if err := errors.Join(reportRun(r.Report, run, nil, ""), writeTrace(r.Trace, run)); err != nil {
 		return false, err
 	}
 	if r.JSON {
@@ -83,7 +83,7 @@ func (r *Scenario) saveRun(run *scenarios.Run) error {
 	if r.Save == "" {
 		return nil
 	}
-	return writeReplay(r.Save, run, nil)
+	return writeReplay(r.Save, run, nil, "")
 }
 
 // wrap breaks a text into lines.

@@ -52,6 +52,7 @@ func (x *Search) Check() error {
 type searchResult struct {
 	Strategy       string            `json:"strategy"`
 	Seed           uint64            `json:"seed"`
+	Mutant         string            `json:"mutant,omitempty"`
 	Runs           int               `json:"runs"`
 	Steps          int               `json:"steps"`
 	Complete       bool              `json:"complete"`
@@ -118,9 +119,11 @@ func (x *Search) search(ctx context.Context, stderr io.Writer) (*searchResult, e
 }
 
 // savedPrefix names the invariant by its ID, as in "fencepost-I3".
-func savedPrefix(v finding.Violation) string {
+func savedPrefix(v finding.Violation) string { return "fencepost-" + invariantID(v) }
+
+func invariantID(v finding.Violation) string {
 	id, _, _ := strings.Cut(v.Property, " ")
-	return "fencepost-" + id
+	return id
 }
 
 func (x *Search) runStrategy(ctx context.Context) (*searchResult, error) {
@@ -134,6 +137,7 @@ func (x *Search) runStrategy(ctx context.Context) (*searchResult, error) {
 	result.Interrupted = ctx.Err() != nil && !result.Complete
 	if x.Shard.Of == 0 {
 		result.Strategy, result.Seed, result.Failed = x.Strategy, x.Seed, len(result.failures)
+		result.Mutant = reported(x.Mutant).Name
 	}
 	return result, nil
 }
@@ -181,11 +185,25 @@ func (r *searchResult) writeText(out io.Writer) error {
 		b.WriteString("; " + note)
 	}
 	b.WriteString("\n")
+	if verdict := r.mutantVerdict(); verdict != "" {
+		fmt.Fprintf(&b, "  %s\n", verdict)
+	}
 	for _, line := range r.Summary {
 		fmt.Fprintf(&b, "  %s\n", line)
 	}
 	_, err := io.WriteString(out, b.String()+r.exerciseTable())
 	return err
+}
+
+// mutantVerdict says whether the search has killed its mutant. It is empty without one.
+func (r *searchResult) mutantVerdict() string {
+	switch {
+	case r.Mutant == "":
+		return ""
+	case r.Failed > 0:
+		return "the mutant " + r.Mutant + " was planted in every run, and is killed"
+	}
+	return "the mutant " + r.Mutant + " was planted in every run, and has survived"
 }
 
 // note explains why the search is incomplete. It is empty for a complete search.

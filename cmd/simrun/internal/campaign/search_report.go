@@ -44,6 +44,9 @@ func (x *Search) result(result *searchResult) (searched reports.Result, found []
 	if note := result.note(); note != "" {
 		searched.Note = sentence(note)
 	}
+	if verdict := result.mutantVerdict(); verdict != "" {
+		searched.Note = strings.TrimSpace(sentence(verdict) + " " + searched.Note)
+	}
 	if x.Strategy == "places" && result.Complete {
 		searched.Checks = append(searched.Checks, result.coverageCheck())
 	}
