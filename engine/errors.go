@@ -7,6 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 var (
@@ -133,8 +134,8 @@ type UndiscoveredError struct {
 }
 
 func (e *UndiscoveredError) Error() string {
-	return fmt.Sprintf("fencepost: events of topic %s that were published from %s to %s may have expired "+
-		"before group %s discovered them: none of its replicas was scanning",
+	return fmt.Sprintf("fencepost: events of topic %s that were published from %s to %s "+protocol.Undiscovered+
+		" %s discovered them",
 		e.Topic, e.From.UTC().Format(time.RFC3339), e.Until.UTC().Format(time.RFC3339), e.ConsumerGroup)
 }
 

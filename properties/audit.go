@@ -71,10 +71,7 @@ const idleClusterTime = 10 * time.Second
 
 // auditDelay is how long an event can wait for the audit once faults have stopped. A dead process
 // may hold the discovery lease.
-func (s *State) auditDelay() time.Duration {
-	var longest time.Duration
-	for _, engine := range s.Engines {
-		longest = max(longest, protocol.SweepLeases*engine.LockTimeout+followUpPolls*engine.PollInterval)
-	}
-	return protocol.AuditWindow + protocol.AuditInterval + idleClusterTime + longest
+func (s *State) auditDelay(group string) time.Duration {
+	pace := s.paceOf(group)
+	return protocol.AuditWindow + protocol.AuditInterval + idleClusterTime + protocol.SweepLeases*pace.lock + followUpPolls*pace.poll
 }

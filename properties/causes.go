@@ -25,6 +25,8 @@ var (
 	causeSnoozed      = cause(protocol.Snoozed)
 	causeClaimLost    = cause(idempotency.ErrLostClaim.Error())
 	causeEnginePanic  = cause(protocol.Panicked)
+	causeUnknown      = cause(store.ErrUnknownOutcome.Error())
+	causeUndiscovered = cause(protocol.Undiscovered)
 	causeTooMany      = cause(journal.TooMany)
 	causeTooFew       = cause(protocol.TooFew)
 	causeWrongPayload = cause(journal.NotAsPublished)

@@ -16,7 +16,17 @@ func (s *State) exact() bool { return s.slack == 0 }
 
 // earliest and latest bound the true time of something that the journal has at t.
 func (s *State) earliest(t time.Duration) time.Duration { return t - s.slack }
-func (s *State) latest(t time.Duration) time.Duration   { return t + s.slack }
+
+// latest is also the most that the database's clock can show at t.
+func (s *State) latest(t time.Duration) time.Duration {
+	latest := t + s.slack
+	for _, step := range s.ahead {
+		if step.from <= t && t <= step.until {
+			latest += step.by
+		}
+	}
+	return latest
+}
 
 // punctual reports whether times are exact, and no runnable task was ever kept waiting.
 func (s *State) punctual() bool { return s.exact() && s.Forced == 0 }

@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
@@ -32,8 +33,12 @@ type Event struct {
 	lateBy           time.Duration // the longest that one of its stamps took to become visible
 	created          time.Duration // by its publisher's clock
 	Expires          bson.DateTime // the end of its retention, as it was published
+	keptUntil        time.Duration // as it is stored now
 	hasTTL           bool          // now
-	marked           bool          // every scan finds it
+	hadTTL           bool          // when it was published
+	orderingKey      string
+	collected        bool // it is Gone by a collector
+	marked           bool // every scan finds it
 	delay, notBefore time.Duration
 	waitEnded        bool   // by an operator, in some group
 	key              string // of its publication, if a workload gave it one
@@ -53,6 +58,7 @@ type Subscription struct {
 	ID           string
 	Group, Topic string
 	Ordered      bool
+	ByKey        bool
 	AtMostOnce   bool
 	Policy
 	version        int64         // of the policy
@@ -61,8 +67,12 @@ type Subscription struct {
 	replaced       time.Duration // when the previous policy was replaced
 	subscribedStep int           // step at which Subscribe first returned it
 	since          time.Duration
-	isFirst        bool // no other group had subscribed to its topic, or been removed from it
-	latest         bool // it starts with the events published from then on
+	created        time.Duration
+	latest         bool // it starts with the events that are stored after the step owedFrom
+	owedFrom       int
+	byDefault      bool // it has no OffsetReset
+	sharesStart    bool // it may start where an earlier group has, or has ended
+	cursorMoved    time.Duration
 	Cursors        Cursors
 	Skipped        []Position // events that already existed when the group started at the latest
 	Order          Lease      // the right to run the topic's head
@@ -88,14 +98,15 @@ type Policy struct {
 	MaxRetries int64
 	RetryDelay time.Duration
 	Multiplier float64
-	MaxDelay   time.Duration // zero for no cap
+	MaxDelay   time.Duration
 }
 
 // policies lists the policies that the process may apply now. That includes the previous one if the
 // process may have read it before it was replaced.
 func (s *State) policies(subscription *Subscription, process int) []Policy {
 	if subscription.former != (Policy{}) &&
-		(s.Now == subscription.replaced || s.mayActLate(process, subscription.replaced) || s.Faulted(process)) {
+		(s.Now == subscription.replaced || s.mayActLate(process, subscription.replaced) ||
+			s.faultedSince(process, max(subscription.replaced, s.Now-s.longestLease()))) {
 		return []Policy{subscription.Policy, subscription.former}
 	}
 	return []Policy{subscription.Policy}
@@ -193,10 +204,15 @@ type Delivery struct {
 	kept         bool          // its expiry is protocol.Never, and Expires is zero
 	skipped      bool          // by an operator
 	dismissedAt  bson.DateTime // by an operator, or zero
+	freedKey     time.Duration // when it last ceased to hold its ordering key
+	lastWrite    lastWrite     // to it or to one of its attempts
 }
 
 // failed reports whether the delivery has failed, and no operator has given up on it.
 func (d *Delivery) failed() bool { return d.Status == "error" && !d.skipped && d.dismissedAt == 0 }
+
+// holdsKey reports whether later events of its ordering key must wait for the delivery.
+func (d *Delivery) holdsKey() bool { return !d.Gone && (!d.Terminal() || d.failed()) }
 
 // Terminal reports whether the delivery has completed.
 func (d *Delivery) Terminal() bool { return d != nil && d.Status != "pending" }
@@ -220,8 +236,9 @@ type Attempt struct {
 	EndedAt      time.Duration
 	advice       advice
 	dueSince     time.Duration // when Due was last written
-	suspect      bool          // a process runs only one such attempt at a time
-	lapsed       bool          // expiredInTakeover was true before one of its writes
+	snoozed      bool
+	suspect      bool // a process runs only one such attempt at a time
+	lapsed       bool // expiredInTakeover was true before one of its writes
 	Took         time.Duration
 	Expires      bson.DateTime
 	Gone         bool
@@ -240,7 +257,7 @@ func (s *State) wrote(event *journal.Event, write *journal.Write) {
 		s.wroteAttempt(event, write)
 	}
 	s.applyOperatorAction(event, write)
-	s.trackPartialStates()
+	s.trackPartialStates(lastWrite{write.Point, event.Process, event.Time})
 }
 
 func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
@@ -258,19 +275,22 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 		stored.Expires, _ = cmp.Or(document.Get(write.Document, "expiresAt"), document.Get(write.Document, "keptUntil")).(bson.DateTime)
 		headers, _ := document.Get(write.Document, "headers").(bson.D)
 		stored.key = document.Text(headers, protocol.KeyHeader)
+		stored.hadTTL = document.Has(write.Document, "expiresAt")
+		stored.orderingKey = cmp.Or(document.Text(headers, protocol.OrderingKeyHeader), document.Text(write.Document, "orderingKey"))
 		stored.created = s.virtual(document.Get(write.Document, "createdAt"))
 		stored.delay, stored.notBefore = s.delayOf(write.Document)
 		s.events[write.Key] = stored
 		s.Events = append(s.Events, stored)
-	} else if stored.markedLate == 0 && write.Point != string(protocol.EventKeep) {
+	} else if stored.markedLate == 0 && !isKeeping(write) {
 		stored.markedLate = event.Step
 	}
-	if s.Author(event) == stored.author && write.Point != string(protocol.EventKeep) {
+	if s.Author(event) == stored.author && !isKeeping(write) {
 		stored.publishing = event.Time
 	}
 	if s.Author(event) == stored.author && write.Point == string(protocol.EventRestamp) {
 		stored.restampedAt = event.Time
 	}
+	stored.keptUntil = s.virtual(document.Get(write.Document, "keptUntil"))
 	stored.hasTTL = document.Has(write.Document, "expiresAt")
 	stored.marked = document.Has(write.Document, "unsettled")
 	if stamp, ok := document.Get(write.Document, "sequence").(bson.Timestamp); ok && stamp != stored.Position.Sequence {
@@ -283,6 +303,11 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 	if stored.First == (Position{}) {
 		stored.First = stored.Position
 	}
+}
+
+// isKeeping reports whether a write to an event only moves the end of its retention.
+func isKeeping(write *journal.Write) bool {
+	return slices.Contains([]store.Point{protocol.EventKeep, protocol.DiscoveryKeep, protocol.RetryEvents}, store.Point(write.Point))
 }
 
 func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
@@ -305,9 +330,9 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 	default:
 		s.Subscription.After = &Subscription{
 			ID: write.Key, Group: group, Topic: topic,
-			isFirst:    !slices.ContainsFunc(s.Subscriptions, func(other *Subscription) bool { return other.Topic == topic }),
+			created: event.Time, ByKey: strings.HasSuffix(document.Text(write.Document, "delivery"), "-by-key"),
 			Ordered:    document.Get(write.Document, "ordered") == true,
-			AtMostOnce: document.Text(write.Document, "delivery") == "at-most-once",
+			AtMostOnce: strings.HasPrefix(document.Text(write.Document, "delivery"), "at-most-once"),
 		}
 		s.Subscriptions = append(s.Subscriptions, s.Subscription.After)
 	}
@@ -329,12 +354,16 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 		policy.MaxRetries = integer(extension, "maxRetries")
 		policy.MaxDelay = time.Duration(integer(extension, "maxRetryDelayMs")) * time.Millisecond
 	}
+	policy.MaxDelay = cmp.Or(policy.MaxDelay, max(time.Hour, policy.RetryDelay))
 	if policy != now.Policy {
 		now.former, now.replaced, now.Policy = now.Policy, event.Time, policy
 	}
 	now.version = integer(write.Document, "configVersion")
 	now.keepsHistory = cmp.Or(integer(write.Document, "historyRetentionMs"), integer(write.Document, "replicaRetentionMs"))
 	now.audit = s.auditOf(s.Subscription, write.Document)
+	if cursorsOf(write.Document) != now.Cursors {
+		now.cursorMoved = event.Time
+	}
 	now.Cursors, now.Skipped = cursorsOf(write.Document), skippedBy(write.Document)
 	now.Order = Lease{document.Text(write.Document, "orderedLockToken"), s.virtual(document.Get(write.Document, "orderedLockedUntil"))}
 	now.Discovery = Lease{
@@ -377,7 +406,10 @@ func (s *State) wroteDelivery(event *journal.Event, write *journal.Write) {
 	} else {
 		before := *known
 		s.Delivery.Before = &before
-		now.Created, now.Ended = before.Created, before.Ended
+		now.Created, now.Ended, now.freedKey = before.Created, before.Ended, before.freedKey
+		if before.holdsKey() && !now.holdsKey() {
+			now.freedKey = event.Time
+		}
 	}
 	if now.Terminal() && !s.Delivery.Before.Terminal() {
 		now.Ended = event.Time
@@ -401,7 +433,7 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 		Took: time.Duration(integer(d, "durationMs")) * time.Millisecond,
 	}
 	now.Expires, _ = document.Get(d, "expiresAt").(bson.DateTime)
-	now.suspect = document.Has(d, "suspect")
+	now.suspect, now.snoozed = document.Has(d, "suspect"), document.Has(d, "snoozes")
 	if failure, ok := document.Get(d, "error").(bson.D); ok {
 		now.Code, now.advice = document.Text(failure, "code"), storedAdvice(failure)
 	}
@@ -424,11 +456,16 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 	s.Attempt.After = known
 }
 
-func (s *State) deleted(key string) {
+func (s *State) deleted(write *journal.Write) {
+	key := write.Key
 	if known := s.events[key]; known != nil {
 		known.Gone, known.goneAt = true, s.Now
+		known.collected = write.Point == string(protocol.EventDelete)
 	}
 	if known := s.deliveries[key]; known != nil {
+		if known.holdsKey() {
+			known.freedKey = s.Now
+		}
 		known.Gone = true
 	}
 	if known := s.attempts[key]; known != nil {
@@ -447,11 +484,9 @@ func (s *State) forgotten(delivery string, at time.Duration) bool {
 	if known == nil || !known.Gone {
 		return false
 	}
-	if s.outlasted(delivery) {
-		return true
-	}
 	subscription := s.SubscriptionOf(known.Group, known.Topic)
-	return subscription != nil && subscription.recreated.step != 0 && at < subscription.recreated.at
+	wasDeleted := subscription != nil && subscription.recreated.step != 0 && at < subscription.recreated.at
+	return s.excused(byLongPublish, s.outlasted(delivery)) || s.excused(byHand, wasDeleted)
 }
 
 // outlasted reports whether a delivery has expired while its event was still being published. The
@@ -504,7 +539,7 @@ func (s *State) Deserves(subscription *Subscription, event *Event) bool {
 	if subscription.predecessor != nil {
 		return s.inherits(subscription, event)
 	}
-	return !subscription.latest || event.step > subscription.subscribedStep
+	return !subscription.latest || event.step > subscription.owedFrom
 }
 
 // virtual converts a database date to virtual time.

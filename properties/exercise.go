@@ -70,38 +70,22 @@ func (e Exercise) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// The reasons for which a case is excused. Each use needs a row in excuses_test.go.
-const (
-	byStall       = "stall"
-	byFault       = "fault"
-	byInexactTime = "inexact times"
-	byFreeze      = "freeze"
-	byPause       = "pause"
-	byLostClaim   = "lost claim"
-	byWindow      = "known window"
-	byDataLoss    = "data loss"
-	byLateEvent   = "late event"
-	byLegacyScan  = "legacy scan"
-	byOption      = "option"
-	byStepLimit   = "step limit"
-)
-
 // checked counts a case that the current property judges.
 func (s *State) checked() { s.verdict.Checked++ }
 
 // excused counts a case as excused if the condition is true, and returns the condition.
-func (s *State) excused(reason string, condition bool) bool {
-	if condition {
+func (s *State) excused(reason Excuse, condition bool) bool {
+	if condition && s.verdict != nil {
 		s.verdict.Excused++
-		if !slices.Contains(s.verdict.Excuses, reason) {
-			s.verdict.Excuses = append(s.verdict.Excuses, reason)
+		if !slices.Contains(s.verdict.Excuses, reason.Name) {
+			s.verdict.Excuses = append(s.verdict.Excuses, reason.Name)
 		}
 	}
 	return condition
 }
 
 // checkedUnless counts a case as excused or as checked, and reports whether it must be judged.
-func (s *State) checkedUnless(reason string, condition bool) bool {
+func (s *State) checkedUnless(reason Excuse, condition bool) bool {
 	if !s.excused(reason, condition) {
 		s.checked()
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// This invariant holds the engine to what its user was told, and excuses no default: losses.go has
-// what time may delete. Waiting work is not lost, however long the run; I8 says when it is overdue.
+// This invariant holds the engine to what its user was told, and excuses no default.
+// Waiting work is not lost, however long the run; I8 says when it is overdue.
 //
 // A group that replaces another must deliver what that has not finished. An unacknowledged event
 // must get its delivery within the audit's bound. No other event than a late one of those may need
@@ -40,9 +40,17 @@ func (l *noLossChecker) Observe(s *State, event *journal.Event) {
 	if c := s.Delivery; c != nil && c.Before == nil {
 		checkNotMissed(s, c.After)
 	}
+	if c := s.Delivery; c != nil && (c.Before == nil || reopened(c, event)) {
+		checkHasItsEvent(s, c.After)
+	}
 	switch event.Kind {
 	case journal.Deleted, journal.Expired:
 		checkDeletion(s, event)
+		return
+	case journal.Published:
+		if stored := s.EventOf(event.Data.(*journal.Publication).Event); stored != nil && stored.collected && stored.Acknowledged {
+			checkEventCouldGo(s, stored)
+		}
 		return
 	case journal.Subscribed:
 		l.subscribed = event.Time
@@ -103,8 +111,9 @@ func (l *noLossChecker) Finish(s *State) {
 // checkUnacknowledged requires only the creation of the delivery. Nobody waits for such an event,
 // so a run may end at any time.
 func (l *noLossChecker) checkUnacknowledged(s *State, subscription *Subscription, event *Event) {
-	since := max(event.Stored, s.LastFault, s.lastAction, s.jumpedTo, l.subscribed)
-	bound := s.auditDelay() + s.stallTime(allProcesses, since, s.Now)
+	undisturbed, _ := s.undisturbedSince(subscription.Group)
+	since := max(s.publishedBy(event), undisturbed, s.jumpedTo, l.subscribed)
+	bound := s.auditDelay(subscription.Group) + s.stallTime(allProcesses, since, s.Now)
 	if s.excused(byLateEvent, s.orphaned(event) && !s.auditCovers(subscription, event, since+bound)) {
 		return
 	}
@@ -145,24 +154,44 @@ func checkAccountedFor(s *State, subscription *Subscription, event *Event) {
 	}
 }
 
+// checkHasItsEvent judges a delivery that has just been created or retried.
+func checkHasItsEvent(s *State, d *Delivery) {
+	event := s.EventOf(d.EventID)
+	if event != nil && event.collected && s.checkedUnless(byOption, !s.keepsUnfinished(d.Group)) {
+		s.Violate("expected a delivery to group %s only for a stored event; saw one for event %s, which the collector has deleted",
+			d.Group, event.ID)
+	}
+}
+
 // checkDeletion judges a document that has just been deleted.
 func checkDeletion(s *State, deletion *journal.Event) {
 	write := deletion.Data.(*journal.Write)
 	if !s.ofEngine(write) || deletion.Kind == journal.Deleted && write.Point != string(protocol.EventDelete) && !isRetention(write) {
 		return // somebody has deleted it by hand, or has removed its group
 	}
-	if event := s.EventOf(write.Key); event != nil && event.Acknowledged && strings.HasSuffix(write.Collection, ".events") {
-		for _, subscription := range s.Subscriptions {
-			if s.Deserves(subscription, event) && !subscription.gone {
-				checkEventWasFinished(s, subscription, event)
-			}
+	if event := s.EventOf(write.Key); event != nil && strings.HasSuffix(write.Collection, ".events") {
+		checkEventCouldGo(s, event)
+	}
+	if d := s.DeliveryOf(write.Key); d != nil && d.failed() && s.checkedUnless(byOption, !s.keepsUnfinished(d.Group)) {
+		s.Violate("expected the failure of event %s in group %s to be listed until an operator acts; saw it expire",
+			d.EventID, d.Group)
+	}
+}
+
+// checkEventCouldGo judges an event that retention has deleted. Every group that is owed it, or has
+// a delivery of it, must have finished it.
+func checkEventCouldGo(s *State, event *Event) {
+	hadGroup := false
+	for _, subscription := range s.Subscriptions {
+		hadGroup = hadGroup || subscription.Topic == event.Topic
+		isOwed := event.Acknowledged && s.Deserves(subscription, event)
+		hasDelivery := subscription.Topic == event.Topic && firstDelivery(s, subscription.Group, event.ID) != nil
+		if !subscription.gone && (isOwed || hasDelivery) {
+			checkEventWasFinished(s, subscription, event)
 		}
 	}
-	if d := s.DeliveryOf(write.Key); d != nil && d.failed() {
-		if s.checkedUnless(byOption, !s.keepsUnfinished(d.Group) && s.mayBeUnprotected(d.Group, d.Topic, d.Ended)) {
-			s.Violate("expected the failure of event %s in group %s to be listed until an operator acts; saw it expire",
-				d.EventID, d.Group)
-		}
+	if !hadGroup && s.checkedUnless(byOption, s.publisherLetsExpire(event)) {
+		s.Violate("expected event %s to be kept until its topic has a group; saw it deleted", event.ID)
 	}
 }
 
@@ -173,18 +202,32 @@ func checkEventWasFinished(s *State, subscription *Subscription, event *Event) {
 		case d.Group != subscription.Group || d.EventID != event.ID:
 		case d.failed() && !d.Gone:
 			state = "failed"
-		case d.Terminal() || d.retry.givenUp:
+		case d.Terminal() || d.Gone:
 			s.checked()
 			return
 		default:
 			state = d.Status
 		}
 	}
-	// The options require a retention that exceeds the longest publication.
-	outlasted := event.Expires != 0 && event.publishing >= s.virtual(event.Expires)
-	asked := event.hasTTL && s.publisherSetsTTL(event) && s.mayBeUnprotected(subscription.Group, event.Topic, event.Stored)
-	if s.checkedUnless(byOption, asked || outlasted) {
+	if s.checkedUnless(byOption, !s.keepsUnfinished(subscription.Group)) &&
+		!s.excused(byForeignTTL, event.hasTTL && s.mayBeUnprotected(subscription, event)) {
 		s.Violate("expected event %s to be kept until group %s has finished it; saw it deleted while it was %s",
 			event.ID, subscription.Group, state)
 	}
+}
+
+// publisherLetsExpire reports whether the event's publisher has ExpireUnfinished, or is no engine.
+func (s *State) publisherLetsExpire(event *Event) bool {
+	return !slices.ContainsFunc(s.enginesOfLife(event.author), func(e *Engine) bool { return e.keepsUnfinished })
+}
+
+func (s *State) enginesOfLife(author Claimer) []*Engine {
+	return slices.DeleteFunc(slices.Clone(s.Engines), func(e *Engine) bool { return e.Process != author.Process || e.Life != author.Life })
+}
+
+// mayBeUnprotected reports whether an event can still have the TTL that Pulse has given it. Any open
+// engine removes that within a pass of the collector.
+func (s *State) mayBeUnprotected(subscription *Subscription, event *Event) bool {
+	isOfPulse := event.author.Process == 0 || event.Position.Legacy() || !s.reportsEngine(event.author.Process)
+	return isOfPulse && !s.collectorHadTime(event.prefix, max(event.Stored, subscription.since))
 }

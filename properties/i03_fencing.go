@@ -10,16 +10,16 @@ import (
 
 // Fencing covers renewing, releasing, completing, starting the handler and moving the cursor. Only
 // an expired lease is taken over or reaped, and its handler is cancelled first. Cursors never move
-// back. A replica writes only for its own group and topics. Only a process that has taken the
-// review of another subscription may delete its history and move its cursor. An operator holds no
-// lease, and so can skip only an attempt that has none. A group may pause the one that it replaces,
-// and starts no event whose handler there still holds its lease.
+// back. A replica writes only for its own group and topics. The exception is the collector,
+// which any engine runs. An operator holds no lease, and so can skip only an attempt that has none.
+// A group may pause the one that it replaces, and starts no event whose handler there still holds
+// its lease.
 var fencing = Property{
 	ID: "I3", Name: "fencing",
 	Statement:     "Fencing: only the current holder of a lease can act under it.",
 	SkipsCommands: true,
 	New: func() Checker {
-		return fencingChecker{completing: map[leaseID]bool{}, unlocked: map[string][]Attempt{}, reviews: map[review]bool{}}
+		return fencingChecker{completing: map[leaseID]bool{}, unlocked: map[string][]Attempt{}}
 	},
 }
 
@@ -27,13 +27,6 @@ type fencingChecker struct {
 	completing map[leaseID]bool // the leases under which an outcome was sent
 	// unlocked has the attempts whose lease was removed by hand, as they were, by their delivery.
 	unlocked map[string][]Attempt
-	reviews  map[review]bool
-}
-
-// review is a collector's review of the history of a subscription.
-type review struct {
-	process, life int
-	of            groupTopic
 }
 
 // wasGranted reports whether a handler's process has a lease, as far as it can know. It learns of
@@ -162,10 +155,6 @@ func pointOf(event *journal.Event) string {
 
 // checkMember checks that a process writes only for its own group and topics.
 func (f fencingChecker) checkMember(s *State, event *journal.Event) {
-	reviewOf := func(group, topic string) review {
-		author := s.Author(event)
-		return review{author.Process, author.Life, groupTopic{group, topic}}
-	}
 	check := func(what, group, topic string) {
 		if !s.Member(s.Author(event), group, topic) {
 			s.Violate("expected writes only from subscribers; "+
@@ -175,15 +164,7 @@ func (f fencingChecker) checkMember(s *State, event *journal.Event) {
 	}
 	switch {
 	case event.Process == 0, event.Kind == journal.Wrote && operatorStep(event): // not a replica
-	case event.Kind == journal.Deleted:
-		write := event.Data.(*journal.Write)
-		if d := s.DeliveryOf(write.Key); isRetention(write) && d != nil && !f.reviews[reviewOf(d.Group, d.Topic)] {
-			check("a delivery", d.Group, d.Topic)
-		}
-	case s.Subscription != nil && pointOf(event) == string(protocol.RetentionReview):
-		f.reviews[reviewOf(s.Subscription.After.Group, s.Subscription.After.Topic)] = true
-	case s.Subscription != nil && pointOf(event) == string(protocol.CursorSettle) &&
-		f.reviews[reviewOf(s.Subscription.After.Group, s.Subscription.After.Topic)]:
+	case event.Kind != journal.Wrote, isRetention(event.Data.(*journal.Write)), pointOf(event) == string(protocol.CollectGap):
 	case s.Subscription != nil && pointOf(event) == string(protocol.SubscriptionRetire):
 		check("the predecessor", s.Subscription.After.successor, "")
 	case s.Delivery != nil && pointOf(event) == string(protocol.SubscriptionInherit): // within Subscribe

@@ -2,10 +2,10 @@ package properties
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
@@ -22,7 +22,7 @@ var numbering = Property{
 	Statement: "Exactly one next attempt follows a failed or lost one, never none and never two, after the policy's backoff, " +
 		"until the retries run out.",
 	SkipsCommands: true,
-	New:           func() Checker { return &numberingChecker{} },
+	New:           func() Checker { return &numberingChecker{unlocked: map[string]bool{}} },
 }
 
 type numberingChecker struct {
@@ -30,14 +30,14 @@ type numberingChecker struct {
 	// removed the delivery, or its attempt of that number. No database can reject them without a
 	// transaction, so they must be closed without running a handler.
 	leftovers []*Attempt
-	unlocked  bool // an unlock fault lets a second worker run the same attempt
+	unlocked  map[string]bool // deliveries whose lease was removed by hand, so a second worker can run them
 }
 
 // checkStart checks that the attempt's earlier handlers have all postponed it.
 func (n *numberingChecker) checkStart(s *State, started *Handler) {
 	for _, other := range s.Handlers {
 		if other != started && other.DeliveryID == started.DeliveryID && other.Number == started.Number &&
-			!other.postponed && !n.unlocked {
+			!other.postponed && !s.excused(byHand, n.unlocked[started.DeliveryID]) {
 			s.Violate("expected one handler for attempt %d of delivery %s; saw a second one start",
 				started.Number, started.DeliveryID)
 		}
@@ -45,10 +45,10 @@ func (n *numberingChecker) checkStart(s *State, started *Handler) {
 }
 
 func (n *numberingChecker) Observe(s *State, event *journal.Event) {
-	switch event.Kind {
-	case journal.FaultStruck:
-		n.unlocked = n.unlocked || event.Data.(*journal.Fault).Kind == faults.Unlock
-	case journal.HandlerStarted:
+	if c := s.Attempt; c != nil && event.Process == 0 && c.Before != nil && c.Before.Token != "" && c.After.Token == "" {
+		n.unlocked[c.After.DeliveryID] = true
+	}
+	if event.Kind == journal.HandlerStarted {
 		n.checkStart(s, s.Handlers[len(s.Handlers)-1])
 	}
 	if c := s.Delivery; c != nil && c.After.Terminal() && c.After.retry.after > 0 &&
@@ -214,19 +214,27 @@ func (p Policy) violation(earlier []*Attempt, now *Attempt, leeway time.Duration
 	if n == 0 {
 		return ""
 	}
-	wait := p.delays(n) - p.delays(n-1)
+	wait, longest := p.backoff(n)
 	switch advised := earlier[n-1].advice; {
 	case advised.permanent:
 		return fmt.Sprintf("expected no retry of delivery %s after a permanent error; saw attempt %d",
 			now.DeliveryID, now.Number)
 	case advised.hasDelay:
-		wait = advised.delay
+		wait, longest = advised.delay, advised.delay
 	}
-	if due := (earlier[n-1].EndedAt + wait).Truncate(time.Millisecond); now.Due < due || now.Due > due+leeway {
-		return fmt.Sprintf("expected attempt %d of delivery %s to be due at %v, after a backoff of %v; saw %v",
-			now.Number, now.DeliveryID, due, wait, now.Due)
+	if due := (earlier[n-1].EndedAt + wait).Truncate(time.Millisecond); now.Due < due || now.Due > due+longest-wait+leeway {
+		return fmt.Sprintf("expected attempt %d of delivery %s to be due at %v, after a backoff of %v to %v; saw %v",
+			now.Number, now.DeliveryID, due, wait, longest, now.Due)
 	}
 	return ""
+}
+
+// backoff returns the bounds of the wait after attempt n: up to a quarter more than the policy's
+// delay, or at the cap up to a fifth less.
+func (p Policy) backoff(n int) (shortest, longest time.Duration) {
+	delay := float64(p.RetryDelay) * min(math.Pow(p.Multiplier, float64(n-1)), math.MaxFloat32)
+	shortest = time.Duration(min(delay, float64(p.MaxDelay/5*4)))
+	return shortest.Truncate(time.Millisecond), time.Duration(min(1.25*delay, float64(p.MaxDelay))) + time.Millisecond
 }
 
 func (n *numberingChecker) Finish(s *State) {

@@ -15,7 +15,7 @@ import (
 // handlers of the one that it replaces.
 var ordering = Property{
 	ID: "I7", Name: "ordering",
-	Statement: "An ordered topic handles its events one at a time, in publication order. " +
+	Statement: "An ordered topic handles its events one at a time, in publication order, and so does each key in the order by key. " +
 		"An event may be overtaken if it becomes visible late, is a legacy event stored during a scan, " +
 		"or is retried by an operator. A handler that has lost its lease may overlap the next.",
 	New: func() Checker {
@@ -85,7 +85,7 @@ func (o *orderingChecker) checkPublishOrder(s *State, event *journal.Event) {
 		return
 	}
 	if event.Task == 0 || this == nil || this.First.Legacy() || publication.Error != "" || publication.InTransaction ||
-		s.recentlyFaulted(event.Process, event.Time) {
+		s.faultedSince(event.Process, this.Stored-s.leaseOf(event.Process)) {
 		delete(o.last, by)
 		return
 	}
@@ -113,18 +113,24 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 	}
 	started := s.Handlers[len(s.Handlers)-1]
 	subscription := s.SubscriptionOf(started.Group, started.Topic)
-	if subscription == nil || !subscription.Ordered {
+	if subscription == nil || (!subscription.Ordered && !subscription.ByKey) {
 		return
+	}
+	this := s.EventOf(started.EventID)
+	sharesOrder := func(id string) bool {
+		other := s.EventOf(id)
+		return subscription.Ordered || (this != nil && other != nil && other.orderingKey == this.orderingKey)
 	}
 	// A handler whose lease has expired is a zombie: it can no longer record an outcome, and no
 	// database can stop it. Deleting a subscription also deletes its ordering lease, which the
 	// holder notices only at the next renewal.
 	for _, other := range s.Handlers {
-		if subscription.recreated.step != 0 && other.Started <= subscription.recreated.at+s.shortestLease(other.Process) {
+		running := other != started && !other.Ended && other.Started <= s.earliestAction(event.Process)
+		if !running || other.Group != started.Group || other.Topic != started.Topic || !sharesOrder(other.EventID) {
 			continue
 		}
-		running := other != started && !other.Ended && other.Started <= s.earliestAction(event.Process)
-		if running && other.Group == started.Group && other.Topic == started.Topic && s.HoldsLease(other) {
+		wasDeleted := subscription.recreated.step != 0 && other.Started <= subscription.recreated.at+s.shortestLease(other.Process)
+		if !s.excused(byLostLease, !s.HoldsLease(other)) && !s.excused(byHand, wasDeleted && subscription.Ordered) {
 			s.Violate("expected one handler at a time; saw event %s start while event %s holds its lease",
 				started.EventID, other.EventID)
 		}
@@ -137,18 +143,17 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 				started.EventID, other.EventID, other.Group)
 		}
 	}
-	this := s.EventOf(started.EventID)
 	for _, earlier := range s.Events {
 		if earlier == this {
 			// The rest became visible later, whatever their sequence, so the engine could not wait
 			// for them.
 			break
 		}
-		if this == nil || !s.Deserves(subscription, earlier) || !earlier.First.Before(this.First) {
+		if this == nil || !s.Deserves(subscription, earlier) || !earlier.First.Before(this.First) || !sharesOrder(earlier.ID) {
 			continue
 		}
 		inconsistentScan := this.First.Legacy() && o.from <= earlier.Stored && earlier.Stored <= o.to && o.to > 0
-		if s.completedOnce(started.Group, earlier.ID) || s.succeeded(started.Group, earlier.ID) {
+		if s.completedOnce(subscription, earlier.ID) || s.succeeded(started.Group, earlier.ID) {
 			s.checked()
 		} else if !s.excused(byLegacyScan, inconsistentScan) &&
 			s.checkedUnless(byLateEvent, s.missedByScan(earlier, o.foundAt[started.DeliveryID])) {

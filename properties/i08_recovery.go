@@ -1,7 +1,7 @@
 package properties
 
 import (
-	"math"
+	"fmt"
 	"slices"
 	"time"
 
@@ -12,45 +12,50 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// The bound is the sum of what delays, snoozes, backoffs, leases, polls and handlers may take. The
-// engine then idles. An operator's action restarts the clock, and a paused topic has no bound.
+// The bound is a lease and a few polls of the event's own group. It counts from when the event could
+// run: it is due, nothing before it in its order waits, and no handler of the group is running,
+// since that may hold the last worker. An operator's action restarts the clock, and a paused topic
+// has no bound. Without faults nothing waits for a lease, and mostly not for a poll.
 // In a workload with a surge, new events then find every replica at its full capacity.
 var recovery = Property{
 	ID: "I8", Name: "recovery",
-	Statement:     "Once faults stop, every delivery completes within a bounded time.",
+	Statement:     "Once faults stop, a due event of a group that has a replica starts within a lease and a few polls.",
 	SkipsCommands: true,
 	New: func() Checker {
-		return &recoveryChecker{dropped: map[string]bool{}, notified: map[string]bool{}, storedBefore: map[int]int{}}
+		return &recoveryChecker{
+			dropped: map[string]bool{}, notified: map[string]bool{}, storedBefore: map[int]int{}, movedAt: map[string]time.Duration{},
+		}
 	},
 }
 
 type recoveryChecker struct {
-	longest   time.Duration   // handler run
-	postponed time.Duration   // the sum of all delays and snoozes
 	needsPoll bool            // a process has left, or lacks a notification or a timer
 	dropped   map[string]bool // events whose notification was dropped
 	notified  map[string]bool // late events that a change stream has delivered
 
-	storedBefore map[int]int // by process: how many events there were when it first subscribed
-
-	deliveries map[groupEvent][]*Delivery // built by Finish
+	storedBefore map[int]int              // by process: how many events there were when it first subscribed
+	movedAt      map[string]time.Duration // by group: when a handler or a delivery last ended
 }
 
 type groupEvent struct{ group, event string }
 
 func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
-	if event.Kind == journal.HandlerEnded {
-		if h := s.Running(event); h != nil {
-			b.longest = max(b.longest, event.Time-h.Started)
-			checkCapacity(s, h)
-		}
-	}
-	if c := s.Attempt; c != nil && (c.Before == nil && c.After.Number == 1 || snoozed(event)) {
-		b.postponed += max(0, c.After.Due-s.earliest(s.Now))
-	}
 	b.observeStreams(s, event)
 	switch event.Kind {
-	case journal.ProcessDied, journal.StreamFailed, journal.Withheld, journal.Unsubscribed:
+	case journal.HandlerStarted:
+		h := s.Handlers[len(s.Handlers)-1]
+		b.checkWait(s, s.SubscriptionOf(h.Group, h.Topic), s.EventOf(h.EventID), s.DeliveryOf(h.DeliveryID), h)
+	case journal.HandlerEnded:
+		if h := s.Running(event); h != nil {
+			b.movedAt[h.Group] = s.Now
+			checkCapacity(s, h)
+		}
+	case journal.ProcessDied:
+		b.needsPoll = true
+		for _, e := range s.enginesOf(event.Process) { // its handlers have ended
+			b.movedAt[e.Group] = s.Now
+		}
+	case journal.StreamFailed, journal.Unsubscribed:
 		b.needsPoll = true
 	case journal.ProcessClosing:
 		b.needsPoll = b.needsPoll || !s.Settled()
@@ -60,17 +65,20 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 		timerDropped := journal.Remark{Text: sizes.Remark, Detail: string(sizes.RetryTimers)}
 		remark := *event.Data.(*journal.Remark)
 		b.needsPoll = b.needsPoll || remark == timerDropped || remark.Text == calls.PollsOnly
-	}
-	switch event.Kind {
 	case journal.Withheld:
+		b.needsPoll = true
 		b.dropped[event.Data.(*journal.Obstacle).Key] = true
 	case journal.Notified:
 		if shown := s.events[event.Data.(*journal.Notification).Key]; shown != nil && s.late(shown) {
 			b.notified[shown.ID] = true
 		}
+	case journal.RunEnded:
+		if s.endedInBusyLoop() {
+			s.Violate("expected the run to become idle; saw a busy loop")
+		}
 	}
-	if event.Kind == journal.RunEnded && s.endedInBusyLoop() {
-		s.Violate("expected the run to become idle; saw a busy loop")
+	if c := s.Delivery; c != nil && c.Before != nil && !c.Before.Terminal() && c.After.Terminal() {
+		b.movedAt[c.After.Group] = s.Now
 	}
 }
 
@@ -148,29 +156,39 @@ func idleSteps(s *State) int {
 	return steps
 }
 
+// Finish judges the events that have not ended, other than those that wait for an earlier one.
 func (b *recoveryChecker) Finish(s *State) {
-	b.deliveries = map[groupEvent][]*Delivery{}
-	for _, delivery := range s.Deliveries {
-		key := groupEvent{delivery.Group, delivery.EventID}
-		b.deliveries[key] = append(b.deliveries[key], delivery)
-	}
-	bounds := map[string]time.Duration{} // by group
-	for _, event := range s.Events {
-		if s.excused(byLateEvent, b.undiscoverable(s, event)) {
-			continue
+	for _, subscription := range s.Subscriptions {
+		deliveries := map[string]*Delivery{} // the latest of each event
+		var pending []*Delivery
+		for _, d := range s.Deliveries {
+			if d.Group == subscription.Group && d.Topic == subscription.Topic {
+				deliveries[d.EventID] = d
+				if !d.Terminal() && !d.Gone {
+					pending = append(pending, d)
+				}
+			}
 		}
-		for _, subscription := range s.Subscriptions {
-			if !s.Deserves(subscription, event) || subscription.paused {
-				continue
+		for _, event := range s.Events {
+			d := deliveries[event.ID]
+			isOver := d.Terminal() || (d != nil && d.Gone) || (d == nil && event.Gone) // I1 judges a deletion
+			if !isOver && s.Deserves(subscription, event) && (d == nil || !s.waitsInOrder(subscription, d, pending)) {
+				b.checkWait(s, subscription, event, d, nil)
 			}
-			bound, known := bounds[subscription.Group]
-			if !known {
-				bound = b.bound(s, subscription)
-				bounds[subscription.Group] = bound
-			}
-			b.checkEvent(s, subscription, event, bound+b.legacySweepDelay(s, event))
 		}
 	}
+}
+
+// waitsInOrder reports whether a delivery may have to wait for another.
+func (s *State) waitsInOrder(subscription *Subscription, d *Delivery, pending []*Delivery) bool {
+	if _, held := s.heldByKey(d); held || !subscription.Ordered {
+		return held
+	}
+	event := s.EventOf(d.EventID)
+	return slices.ContainsFunc(pending, func(other *Delivery) bool {
+		earlier := s.EventOf(other.EventID)
+		return other != d && earlier != nil && (earlier.First.Before(event.First) || earlier.First.Legacy() != event.First.Legacy())
+	})
 }
 
 // undiscoverable reports whether only the audit can find an event, which I1 judges: Publish failed,
@@ -184,104 +202,115 @@ func (s *State) late(event *Event) bool {
 	return !event.First.Legacy() && s.start.Add(event.visible).Unix() >= int64(event.First.Sequence.T)+protocol.VisibilitySeconds
 }
 
-func (b *recoveryChecker) checkEvent(s *State, subscription *Subscription, event *Event, bound time.Duration) {
-	since := max(event.Stored, s.LastFault, s.lastAction, subscription.since,
-		s.servedSince(subscription.Group, subscription.Topic))
-	bound += s.stallTime(allProcesses, since, s.Now) // any process may hold what the event needs
-	ended := time.Duration(-1)
-	for _, delivery := range b.deliveries[groupEvent{subscription.Group, event.ID}] {
-		if delivery.Terminal() {
-			ended = delivery.Ended
-		}
+// checkWait judges for how long an event has waited: until its handler has started now, or else
+// until the end of the run. d is nil if the event has no delivery.
+func (b *recoveryChecker) checkWait(s *State, sub *Subscription, event *Event, d *Delivery, started *Handler) {
+	if sub == nil || event == nil || sub.paused || sub.subscribedStep == 0 {
+		return
 	}
-	until := s.servedUntil(subscription.Group, subscription.Topic) // a group may be retired
-	if ended >= since || ended < 0 && until > since+bound {        // otherwise the bound never applied
+	isBusy := func(h *Handler) bool { return h != started && !h.Ended && h.Group == sub.Group }
+	if slices.ContainsFunc(s.Handlers, isBusy) || s.excused(byLateEvent, b.undiscoverable(s, event)) {
+		return
+	}
+	undisturbed, touched := s.undisturbedSince(sub.Group)
+	since := max(s.publishedBy(event), s.dueSince(d), b.movedAt[sub.Group], undisturbed, sub.since, s.servedSince(sub.Group, sub.Topic))
+	waited := s.servedUntil(sub.Group, sub.Topic) - since
+	if started != nil {
 		s.checked()
 	}
+	if waited <= goroutineSteps {
+		return
+	}
+	// Any process may hold what the event needs.
+	bound := b.bound(s, sub, event, touched) + s.slack + s.stallTime(allProcesses, since, s.Now)
 	switch {
-	case ended > since+bound:
-		s.Violate("expected event %[1]s to complete in group %[2]s within %[4]v of the last fault; "+
-			"saw it take %[3]v",
-			event.ID, subscription.Group, ended-since, bound)
-	case ended < 0 && until > since+bound:
-		s.Violate("expected event %[1]s to complete in group %[2]s within %[4]v of the last fault; "+
-			"saw it pending after %[3]v",
-			event.ID, subscription.Group, until-since, bound)
+	case waited <= bound:
+	case started != nil:
+		s.Violate("expected due event %s to start in group %s within %v; saw it wait %v%s",
+			event.ID, sub.Group, bound, waited, s.describeLastStep(d))
+	default:
+		s.Violate("expected due event %s to start in group %s within %v; saw it pending after %v%s%s",
+			event.ID, sub.Group, bound, waited, s.describeWait(d), s.describeLastStep(d))
 	}
 }
 
-// legacySweepDelay is how long finding a legacy event may take if its notification was dropped.
-func (b *recoveryChecker) legacySweepDelay(s *State, event *Event) (longest time.Duration) {
+// dueSince returns from when on a delivery's latest attempt could move, or zero if that was at
+// once. A first attempt without a delay is due whatever date it has.
+func (s *State) dueSince(d *Delivery) time.Duration {
+	if d == nil {
+		return 0
+	}
+	freed, _ := s.heldByKey(d)
+	attempts := s.AttemptsOf(d.ID)
+	if len(attempts) == 0 {
+		return freed
+	}
+	a := attempts[len(attempts)-1]
+	switch {
+	case a.Status == "pending" && a.Token != "" && s.event.Kind != journal.HandlerStarted:
+		return a.LockedUntil
+	case a.Status != "pending":
+		return d.lastWrite.at
+	case a.Due > a.CreatedAt || a.snoozed:
+		return max(freed, a.Due, min(a.dueSince, a.Due+s.setBack+s.scanTime(d.Group)))
+	case a.Number > 1:
+		return max(freed, a.dueSince)
+	}
+	return freed
+}
+
+// describeWait says which write a pending delivery lacks.
+func (s *State) describeWait(d *Delivery) string {
+	if d == nil {
+		return ", without a delivery"
+	}
+	switch p := s.partialStateOf(d); p.missing {
+	case missingAttempt:
+		return ", without its attempt"
+	case missingEnd:
+		return fmt.Sprintf(", although attempt %d has succeeded", p.attempt.Number)
+	case missingFollowUp:
+		return fmt.Sprintf(", without a retry of the failed attempt %d", p.attempt.Number)
+	case missingReap:
+		return fmt.Sprintf(", with the expired lease of attempt %d", p.attempt.Number)
+	default:
+		return fmt.Sprintf(", with attempt %d unclaimed, which is due at %v", p.attempt.Number, p.attempt.Due)
+	}
+}
+
+// pollsToStart is how many polls may pass: one each to discover, to reap, to repair and to claim.
+const pollsToStart = 4
+
+// bound is how long a due event may wait. touched says that a fault has affected its group.
+func (b *recoveryChecker) bound(s *State, sub *Subscription, event *Event, touched bool) time.Duration {
+	pace := s.paceOf(sub.Group)
+	bound := protocol.MaxDiscoveryDelay + protocol.MaxSuccessDelay + protocol.MaxEndingDelay + goroutineSteps
+	bound += time.Duration(float64(pace.poll+sub.MaxDelay) * s.largestDrift()) // of a timer
 	if event.Position.Legacy() && b.dropped[event.ID] {
-		for _, engine := range s.Engines {
-			longest = max(longest, protocol.SweepLeases*engine.LockTimeout)
-		}
+		bound += protocol.SweepLeases * pace.lock
 	}
-	return longest
+	switch {
+	case touched || !s.punctual():
+		bound += pace.lock + pollsToStart*pace.poll
+		if len(s.disturbances) > len(s.ahead) { // a lease from before the clock was set back may have lost its holder
+			bound += s.setBack
+		}
+		if s.scansInPages {
+			bound += s.scanTime(sub.Group)
+		}
+	case b.needsPoll || s.actedOn[sub.Group] > 0 || s.late(event):
+		bound += pollsToStart * pace.poll
+	}
+	return bound
 }
 
-// bound sums the worst case of every event of the group, since a single worker may have to handle
-// all of them in turn.
-func (b *recoveryChecker) bound(s *State, subscription *Subscription) time.Duration {
-	var lock, poll, discoveryDelay time.Duration
-	for i, engine := range s.Engines {
-		if i > 0 && engine.Process != s.Engines[0].Process {
-			discoveryDelay = protocol.MaxDiscoveryDelay
-		}
-		lock, poll = max(lock, engine.LockTimeout), max(poll, engine.PollInterval)
+// largestDrift is the share by which the worst clock runs fast or slow.
+func (s *State) largestDrift() (share float64) {
+	for _, perHour := range s.drift {
+		share = max(share, perHour.Hours())
 	}
-	if len(s.faulted) == 0 && s.punctual() {
-		lock = 0 // without faults, no lease has to expire
-		if !b.needsPoll && s.lastAction == 0 {
-			// Nor does anything wait for a poll: publications, retries and free slots wake the
-			// workers.
-			poll = 0
-		}
-	}
-	sum := b.postponed + discoveryDelay + protocol.MaxSuccessDelay + protocol.MaxEndingDelay + goroutineSteps
-	for _, attempt := range s.Attempts {
-		sum += attempt.advice.delay
-	}
-	for _, h := range s.Handlers {
-		if h.postponed {
-			sum += 2*lock + 4*poll + b.longest
-		}
-	}
-	for _, other := range s.Subscriptions {
-		if other.Group != subscription.Group {
-			continue
-		}
-		for _, event := range s.Events {
-			// A group can also get events that were published while it subscribed.
-			if s.Deserves(other, event) || event.Topic == other.Topic && len(b.deliveries[groupEvent{other.Group, event.ID}]) > 0 {
-				made := b.attemptsMade(s, other, event)
-				sum += 2*lock + time.Duration(made)*(2*lock+4*poll+b.longest) + other.delays(made-1)
-			}
-		}
-	}
-	return sum
+	return share
 }
 
 // goroutineSteps allows for the steps of ordinary goroutines, which take a microsecond each.
 const goroutineSteps = time.Millisecond
-
-// attemptsMade is how many attempts the group's delivery of the event has, at least one.
-func (b *recoveryChecker) attemptsMade(s *State, subscription *Subscription, event *Event) int {
-	made := 1
-	for _, delivery := range b.deliveries[groupEvent{subscription.Group, event.ID}] {
-		made = max(made, len(s.AttemptsOf(delivery.ID)))
-	}
-	return made
-}
-
-// delays sums the backoffs of the given number of retries.
-func (p Policy) delays(retries int) (sum time.Duration) {
-	for n := range retries {
-		delay := float64(p.RetryDelay) * math.Pow(p.Multiplier, float64(n))
-		if p.MaxDelay > 0 {
-			delay = min(delay, float64(p.MaxDelay))
-		}
-		sum += time.Duration(delay)
-	}
-	return sum
-}

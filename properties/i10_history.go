@@ -2,7 +2,6 @@ package properties
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -61,10 +60,9 @@ func checkHistoryRetained(s *State, write *journal.Write) {
 	switch at, ends := s.endOfRetention(delivery); {
 	case !delivery.Terminal():
 		s.Violate("expected the history of delivery %s to be kept while it is pending; saw it deleted", delivery.ID)
-	case !ends || delivery.Expires == 0 && at > s.latest(s.Now):
+	case !ends || delivery.Expires == 0 && at > s.latest(s.Now)+s.setBack:
 		s.Violate("expected delivery %s to be kept for the configured retention; saw its history deleted earlier", delivery.ID)
 	case attempt == nil:
-		checkHistoryGoes(s, delivery, s.Now)
 		for _, left := range s.AttemptsOf(delivery.ID) {
 			if !left.Gone && left.Expires == 0 && left.Status != "pending" && left.EndedAt <= s.virtual(delivery.EndedAt) {
 				s.Violate("expected attempt %d to be deleted with delivery %s; saw it stay", left.Number, delivery.ID)
@@ -73,13 +71,10 @@ func checkHistoryRetained(s *State, write *journal.Write) {
 	}
 }
 
-// checkHistoryGoes judges a finished delivery that a replica has left stored until a time.
-func checkHistoryGoes(s *State, delivery *Delivery, until time.Duration) {
-	_, kept := s.retentions(delivery.Group)
-	if kept == 0 {
-		return
-	}
-	if delivery.Expires != 0 {
+// checkHistoryGoes judges a finished delivery that is still stored at the end of the run, whether
+// or not its group has a replica.
+func checkHistoryGoes(s *State, delivery *Delivery) {
+	if delivery.Expires != 0 { // Pulse has given it a TTL
 		for _, attempt := range s.AttemptsOf(delivery.ID) {
 			protected := delivery.failed() && attempt.Expires == 0 // a collector keeps the attempts first
 			if !attempt.Gone && attempt.Status != "pending" && attempt.Expires != delivery.Expires && !protected {
@@ -88,72 +83,31 @@ func checkHistoryGoes(s *State, delivery *Delivery, until time.Duration) {
 		}
 		return
 	}
-	// One round finds that the cursor has to pass the event, and the next deletes the delivery.
-	var grace time.Duration
-	for _, e := range s.Engines {
-		round := min(protocol.CollectInterval, kept/protocol.ReviewsPerRetention) + e.PollInterval
-		grace = max(grace, 2*round+e.LockTimeout+2*e.PollInterval+protocol.VisibilitySeconds*time.Second+idleClusterTime)
-	}
-	grace += s.jump + min(s.jump, protocol.StuckWindow)
-	finished := max(delivery.Ended, s.virtual(delivery.finishedAt()))
-	since := max(finished+kept, s.LastFault, s.lastAction, s.servedSince(delivery.Group, delivery.Topic), endOfLegacyWindow(s, delivery))
-	if since+grace+s.stallTime(allProcesses, since, s.Now) < until {
-		s.Violate("expected finished delivery %s to be deleted within %v after its retention; saw it stay", delivery.ID, grace)
-	}
-}
-
-// checkReviewed judges a finished delivery that is still stored at the end of the run, whether or
-// not its group has a replica. It must stay while the cursor has yet to pass an event that is
-// stored.
-func checkReviewed(s *State, delivery *Delivery) {
-	event, subscription := s.EventOf(delivery.EventID), s.SubscriptionOf(delivery.Group, delivery.Topic)
-	if event == nil || event.marked || subscription == nil || subscription.gone || subscription.keepsHistory <= 0 ||
-		subscription.keepsHistory > s.Now.Milliseconds() || delivery.Expires != 0 || delivery.failed() {
+	event, sub := s.EventOf(delivery.EventID), s.SubscriptionOf(delivery.Group, delivery.Topic)
+	if event == nil || sub == nil || sub.gone || sub.keepsHistory <= 0 || sub.keepsHistory > s.Now.Milliseconds() || delivery.failed() {
 		return
 	}
-	kept := time.Duration(subscription.keepsHistory) * time.Millisecond
-	due := max(max(delivery.Ended, s.virtual(delivery.finishedAt()))+kept, subscription.since+protocol.HistoryReview,
-		subscription.recreated.at+protocol.HistoryReview, subscription.replaced, s.LastFault, s.lastAction)
-	// The run does not show when the cursor has passed the event, so allow for the latest time.
-	for _, other := range s.Events {
-		switch {
-		case other.Topic != event.Topic || other.Position.Legacy() != event.Position.Legacy() || event.Position.Before(other.Position):
-		case other.Gone:
-			due = max(due, other.goneAt, other.Stored+protocol.SettledAfter, endOfLegacyWindow(s, delivery))
-		case !subscription.Cursors.passed(event.Position) && !subscription.Cursors.passed(other.Position):
-			return
-		}
+	kept := time.Duration(sub.keepsHistory) * time.Millisecond
+	stamped := max(event.Stored, event.restampedAt, s.stampedAt(event.Position.Sequence))
+	due := max(max(delivery.Ended, s.virtual(delivery.finishedAt()), stamped)+kept, stamped+protocol.VisibilitySeconds*time.Second,
+		sub.since, sub.recreated.at, sub.replaced, s.actedOn[delivery.Group])
+	switch {
+	case event.Gone:
+		due = max(due, event.goneAt)
+	case event.marked || !sub.Cursors.passed(event.Position) || sub.successor != "":
+		return // it keeps its event from running again
+	default:
+		due = max(due, sub.cursorMoved)
 	}
-	for _, e := range s.Engines {
-		// One review moves the cursor, and the next deletes the delivery.
-		grace := 2*(protocol.HistoryReview+protocol.CollectInterval+2*e.PollInterval) + s.jump
-		since := max(due, e.opened, s.servedUntil(delivery.Group, delivery.Topic))
-		if e.Prefix == event.prefix && since+grace+s.stallTime(allProcesses, since, s.Now) < e.until {
-			s.Violate("expected any engine to delete finished delivery %s within %v after its retention; saw it stay", delivery.ID, grace)
-			return
-		}
+	if s.collectorHadTime(event.prefix, due) {
+		s.Violate("expected finished delivery %s to be deleted by the collector's next pass after %v; saw it stay", delivery.ID, due)
 	}
 }
 
-// leftoverEnd is the end of an attempt whose delivery was deleted before it.
-type leftoverEnd struct {
-	attempt *Attempt
-	by      []*Engine // of the process that has ended it
-	at      time.Duration
-}
-
-// checkLeftoverGoes requires an expiry, since no query finds the attempt again. Only the process
-// that has ended it can write that, so it is not due after a fault or if that process soon closes.
-func checkLeftoverGoes(s *State, ended leftoverEnd) {
-	a := ended.attempt
-	subscription := s.SubscriptionOf(a.Group, a.Topic)
-	if a.Gone || a.Expires != 0 || subscription == nil || subscription.keepsHistory <= 0 || s.LastFault >= ended.at {
-		return
-	}
-	closesSoon := func(e *Engine) bool {
-		return e.until < ended.at+e.LockTimeout+s.stallTime(allProcesses, ended.at, s.Now)
-	}
-	if len(ended.by) > 0 && !slices.ContainsFunc(ended.by, closesSoon) {
+// checkLeftoverGoes judges the end of an attempt whose delivery was deleted before it. That write
+// must give it an expiry, since no query finds the attempt again.
+func checkLeftoverGoes(s *State, a *Attempt) {
+	if sub := s.SubscriptionOf(a.Group, a.Topic); a.Expires == 0 && sub != nil && sub.keepsHistory > 0 && !s.removedFrom(a.Topic) {
 		s.Violate("expected attempt %d, which has outlasted delivery %s, to get an expiry; saw none", a.Number, a.DeliveryID)
 	}
 }
@@ -170,7 +124,7 @@ func checkAttemptOutlasts(s *State, attempt *Attempt) {
 }
 
 // disturbs reports whether the event can keep the creator of a delivery from moving the cursor past
-// its event. Another replica then does that only when the delivery's retention is over.
+// its event. The cursor then waits for the topic's next event.
 func disturbs(event *journal.Event) bool {
 	switch event.Kind {
 	case journal.FaultStruck:
@@ -181,18 +135,18 @@ func disturbs(event *journal.Event) bool {
 	return false
 }
 
-// checkPassed judges the cursor while cluster time is stuck. The deletion of a delivery waits for
-// both, so it does not show that. Nobody owns the new position of a restamped event.
+// checkPassed judges the cursor, for which the deletion of a delivery waits. Nobody owns the new
+// position of a restamped event.
 func checkPassed(s *State, delivery *Delivery, undisturbedUntil time.Duration) {
 	event, subscription := s.EventOf(delivery.EventID), s.SubscriptionOf(delivery.Group, delivery.Topic)
-	if s.jump == 0 || event == nil || event.First != event.Position || subscription == nil || subscription.Cursors.passed(event.Position) {
+	if event == nil || event.Gone || event.First != event.Position || subscription == nil || subscription.Cursors.passed(event.Position) {
 		return
 	}
 	var grace time.Duration
 	for _, e := range s.Engines {
 		grace = max(grace, 5*e.LockTimeout+4*e.PollInterval+idleClusterTime+min(s.jump, protocol.StuckWindow))
 	}
-	if max(delivery.Ended, s.LastFault, endOfLegacyWindow(s, delivery))+grace < undisturbedUntil {
+	if max(delivery.Ended, endOfLegacyWindow(s, delivery))+grace+s.stallTime(allProcesses, delivery.Ended, s.Now) < undisturbedUntil {
 		s.Violate("expected the cursor of group %s to pass the event of finished delivery %s; saw it stay before", delivery.Group, delivery.ID)
 	}
 }

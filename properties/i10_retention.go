@@ -2,6 +2,7 @@ package properties
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -11,14 +12,13 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// A finished delivery and its attempts go soon after its completion or dismissal plus the
-// retention, or after the event's visibility window or the audit's reach, if that is later. A
-// replica deletes them, or gives them all that date as their expiry. Without a replica, any open
-// engine deletes them at its next review.
+// The collector of any open engine deletes a finished delivery and its attempts soon after its
+// completion or dismissal plus the retention, or after the audit's reach, if that is later. It must
+// wait until the cursor has passed the event, or the event is gone.
 // A subscription lists the events that it skips only until its cursor has passed them.
 // A retry removes the expiry: from the delivery at once, from its attempts before the next one.
-// An event's retention begins after its delay, and may count from cluster time. I1 says what must
-// outlast it.
+// An event's retention is the longest of its publisher's and its groups'. It begins after its
+// delay, and may count from cluster time. I1 says what must outlast it.
 var retention = Property{
 	ID: "I10", Name: "retention",
 	Statement: "Events and history are kept for the configured retention, and what is finished is deleted after it. " +
@@ -28,16 +28,11 @@ var retention = Property{
 }
 
 type retentionChecker struct {
-	closing time.Duration // when an engine last began to close
 	// disturbed is when a process first closed or left, or a fault struck that is not of the clock.
 	disturbed time.Duration
-	leftovers []leftoverEnd
 }
 
 func (d *retentionChecker) Observe(s *State, event *journal.Event) {
-	if event.Kind == journal.EngineClosing || (event.Kind == journal.ProcessClosing && !s.closedAllEngines(event.Process)) {
-		d.closing = event.Time
-	}
 	if d.disturbed == 0 && disturbs(event) {
 		d.disturbed = max(1, event.Time)
 	}
@@ -60,11 +55,14 @@ func (d *retentionChecker) Observe(s *State, event *journal.Event) {
 	}
 	if c := s.Attempt; c != nil && c.Before != nil && c.Before.Status == "pending" && c.After.Status != "pending" {
 		if delivery := s.DeliveryOf(c.After.DeliveryID); delivery != nil && delivery.Gone {
-			d.leftovers = append(d.leftovers, leftoverEnd{c.After, s.enginesOf(event.Process), event.Time})
+			checkLeftoverGoes(s, c.After)
 		}
 	}
+	if write, ok := event.Data.(*journal.Write); ok && event.Kind == journal.Wrote && isKeeping(write) {
+		checkKeptFor(s, s.EventOf(write.Key))
+	}
 	if event.Kind == journal.Deleted {
-		checkRetained(s, event.Data.(*journal.Write))
+		checkRetained(s, event)
 		checkHistoryRetained(s, event.Data.(*journal.Write))
 	}
 	if c := s.Attempt; c != nil && c.After.Expires != 0 {
@@ -89,46 +87,126 @@ func (s *State) underWay(d *Delivery) bool {
 }
 
 // checkRetained judges the deletion of an event by a collector.
-func checkRetained(s *State, write *journal.Write) {
+func checkRetained(s *State, deletion *journal.Event) {
+	write := deletion.Data.(*journal.Write)
 	event := s.EventOf(write.Key)
 	if event == nil || write.Point != string(protocol.EventDelete) {
 		return
 	}
 	s.checked()
-	if event.Expires == 0 || s.virtual(event.Expires) > s.latest(s.Now) {
+	if event.Expires == 0 || s.virtual(event.Expires) > s.latest(s.Now)+s.setBack {
 		s.Violate("expected event %s to be kept for its retention; saw it deleted before the end of that", event.ID)
+	}
+	for _, sub := range s.Subscriptions {
+		// A group that has subscribed during the collector's pass was too late to ask.
+		isKnown := sub.subscribedStep > 0 && sub.since < s.Now && !s.faultedSince(deletion.Process, sub.since) &&
+			!s.stalledSince(deletion.Process, sub.since)
+		if shortest, _ := s.wantedUntil(sub, event); isKnown && shortest > s.latest(s.Now)+s.setBack {
+			s.Violate("expected event %s to be kept for the retention of group %s; saw it deleted before the end of that", event.ID, sub.Group)
+		}
 	}
 }
 
-// checkCollected judges an event that is still stored at the end of the run.
-func (d *retentionChecker) checkCollected(s *State, event *Event) {
-	if event.Expires == 0 || event.hasTTL || event.marked {
+const forever = time.Duration(math.MaxInt64 / 2)
+
+// wantedUntil returns the earliest and the latest end of an event's retention in a group, whose
+// replicas may differ.
+func (s *State) wantedUntil(sub *Subscription, event *Event) (earliest, latest time.Duration) {
+	if sub.Topic != event.Topic || sub.gone {
+		return 0, 0
+	}
+	published := event.created
+	if !event.First.Legacy() {
+		published = s.stampedAt(event.First.Sequence)
+	}
+	earliest = forever
+	for _, e := range s.Engines {
+		if e.Group == sub.Group && e.Prefix != unknownPrefix {
+			end := max(published, event.notBefore) + cmp.Or(e.KeepsEvents, forever/2)
+			earliest, latest = min(earliest, end), max(latest, end+time.Second)
+		}
+	}
+	return min(earliest, latest), latest
+}
+
+// checkKeptFor judges a later date for an event: half of its age more if it is held, and otherwise
+// the time for a retry or a discovery.
+func checkKeptFor(s *State, event *Event) {
+	if event == nil {
 		return
 	}
-	finished := max(s.virtual(event.Expires), s.LastFault, s.lastAction)
-	for _, subscription := range s.Subscriptions {
-		if subscription.Topic == event.Topic && !subscription.Cursors.passed(event.Position) {
-			return
-		}
-		finished = max(finished, s.servedSince(subscription.Group, subscription.Topic))
+	wait := max(min((s.Now+s.setBack-min(event.Stored, event.created)+time.Second)/2, protocol.MaxReviewWait), protocol.RetryDeadline, s.longestLease())
+	if limit := max(s.virtual(event.Expires), s.latest(s.Now)+s.setBack+wait+expiryTolerance); event.keptUntil > limit && event.Stored > 0 {
+		s.Violate("expected event %s to be reviewed again by %v; saw it kept until %v", event.ID, limit, event.keptUntil)
 	}
-	for _, delivery := range s.Deliveries {
-		if delivery.EventID != event.ID {
+}
+
+// checkCollected judges an event that is still stored at the end of the run. The collector stops at
+// an earlier event of the topic that must stay, so all of those must be finished too.
+func checkCollected(s *State, event *Event) {
+	if event.keptUntil == 0 || event.keptUntil > s.Now || event.hasTTL {
+		return
+	}
+	due := event.keptUntil
+	for _, other := range s.Events {
+		if other.Topic != event.Topic || (other.Gone && other.goneAt < due) || other.keptUntil == 0 || other.keptUntil > event.keptUntil {
 			continue
 		}
-		if !delivery.Terminal() || delivery.failed() {
+		finished, ok := s.finishedSince(other)
+		if !ok {
 			return
 		}
-		finished = max(finished, delivery.Ended)
+		due = max(due, finished)
 	}
-	var grace time.Duration
-	for _, e := range s.Engines {
-		review := cmp.Or(e.KeepsEvents/protocol.ReviewsPerRetention, 24*time.Hour)
-		grace = max(grace, review+2*(protocol.CollectInterval+e.PollInterval))
+	if s.collectorHadTime(event.prefix, due) {
+		s.Violate("expected finished event %s to be deleted by the collector's next pass after %v; saw it stay", event.ID, due)
 	}
-	if finished+grace+s.stallTime(allProcesses, finished, s.Now) < d.closing {
-		s.Violate("expected finished event %s to be deleted within %v after its retention; saw it stay", event.ID, grace)
+}
+
+// finishedSince returns since when no group has needed or wanted the event, or false if one does.
+func (s *State) finishedSince(event *Event) (since time.Duration, ok bool) {
+	if event.Gone {
+		return event.goneAt, true
 	}
+	hasGroup := false
+	for _, sub := range s.Subscriptions {
+		if sub.Topic != event.Topic || sub.gone {
+			continue
+		}
+		if event.marked || (!sub.Cursors.passed(event.Position) && !s.delivered(sub.Group, event.ID)) {
+			return 0, false
+		}
+		_, wanted := s.wantedUntil(sub, event)
+		since, hasGroup = max(since, wanted, sub.cursorMoved, sub.recreated.at), true
+	}
+	for _, d := range s.Deliveries {
+		if d.EventID == event.ID && d.holdsKey() {
+			return 0, false
+		}
+		if d.EventID == event.ID {
+			since = max(since, d.freedKey)
+		}
+	}
+	return since, hasGroup && !s.removedFrom(event.Topic)
+}
+
+// collectorHadTime reports whether some engine was open for long enough after the given time, and
+// after the last fault, to have seen a pass begin and end. A fault in any process counts, since any
+// may hold the collector's lease.
+func (s *State) collectorHadTime(prefix string, since time.Duration) bool {
+	since = max(since, s.disturbedUntil(allProcesses), s.jumpedTo)
+	return slices.ContainsFunc(s.Engines, func(e *Engine) bool {
+		interval := protocol.CollectInterval
+		for _, kept := range []time.Duration{e.Retention, e.KeepsEvents} {
+			interval = min(interval, cmp.Or(kept/protocol.PassesPerRetention, interval))
+		}
+		from, until := max(since, e.opened), e.until
+		if until == 0 && e.Life == s.Life(e.Process) && !e.died {
+			until = s.Now
+		}
+		grace := 2*(interval+2*e.PollInterval) + s.longestLease() + idleClusterTime + s.slack
+		return e.Prefix == prefix && from+grace+s.stallTime(allProcesses, from, s.Now) < until
+	})
 }
 
 func checkKept(s *State, d *Delivery) {
@@ -187,7 +265,7 @@ func checkEventExpiry(s *State, event *Event) {
 		}
 		published = true
 		if e.KeepsEvents == 0 && event.Expires == 0 ||
-			event.Expires != 0 && max(kept-s.jump-gained-e.KeepsEvents, e.KeepsEvents-kept) < expiryTolerance {
+			event.Expires != 0 && max(kept-s.jump-e.KeepsEvents, e.KeepsEvents-kept)-gained < expiryTolerance {
 			return
 		}
 	}
@@ -201,16 +279,12 @@ func (d *retentionChecker) Finish(s *State) {
 	for _, event := range s.Events {
 		checkEventExpiry(s, event)
 		if !event.Gone {
-			d.checkCollected(s, event)
+			checkCollected(s, event)
 		}
-	}
-	for _, ended := range d.leftovers {
-		checkLeftoverGoes(s, ended)
 	}
 	for _, delivery := range s.Deliveries {
 		if delivery.Terminal() && !delivery.Gone && !(delivery.kept && delivery.failed()) {
-			checkHistoryGoes(s, delivery, min(d.closing, s.servedUntil(delivery.Group, delivery.Topic)))
-			checkReviewed(s, delivery)
+			checkHistoryGoes(s, delivery)
 			checkPassed(s, delivery, d.disturbed)
 		}
 	}

@@ -121,7 +121,7 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 			d.idleSince[event.Process] = event.Time
 		}
 	case journal.RunEnded:
-		if s.Ended == sim.EndedCloseLimit && s.Now > s.LastFault { // otherwise a process may still wait for a server
+		if s.Ended == sim.EndedCloseLimit && s.Now > s.disturbedUntil(allProcesses) { // otherwise a process may still wait for a server
 			s.Violate("expected all processes to close in time; saw some still running")
 		}
 	}
@@ -159,10 +159,11 @@ func checkDrained(s *State, process int, covers func(*Handler) bool) {
 func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 	problem, request, name := event.Data.(*journal.Problem).Error, d.requests[event.Process], s.Journal.ProcessName(event.Process)
 	took := event.Time - request.since
+	drift := time.Duration(float64(request.timeout) * s.drift[event.Process].Hours() * 2)
 	slow := s.excused(byStall, s.stalledSince(event.Process, request.since)) ||
 		!s.checkedUnless(byFault, s.faultedSince(event.Process, request.since-2*s.longestLease()))
 	switch {
-	case problem == "" && request.timeout > 0 && took > request.timeout && !slow:
+	case problem == "" && request.timeout > 0 && took > request.timeout+drift && !slow:
 		s.Violate("expected %s to close within %v; saw it take %v", name, request.timeout, took)
 	case problem == "" && request.timeout > 0 && slices.ContainsFunc(s.Handlers, func(h *Handler) bool {
 		return h.Process == event.Process && h.Life == s.Life(event.Process) && causeClosed.begins(h.cause) &&
@@ -176,7 +177,7 @@ func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 	case request.timeout == 0:
 		s.Violate("expected %s to close without an error, as it had no deadline; saw %s",
 			name, problem)
-	case took < request.timeout || !causeDeadline.in(problem):
+	case took < request.timeout-drift || !causeDeadline.in(problem):
 		s.Violate("expected Close in %s to fail only at its deadline of %v; saw it fail after %v: %s",
 			name, request.timeout, took, problem)
 	default:

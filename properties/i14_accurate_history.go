@@ -11,8 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// A delivery completes as its last attempt did. Before the first fault, no lease is lost and no
-// error is reported. The engine never panics.
+// A delivery completes as its last attempt did. A process loses a lease or reports an error only
+// if a fault of its own allows that. The engine never panics.
 // An operator's action records who did it and why. A snooze, or an interruption by Close, is not
 // recorded as a failure.
 var truth = Property{
@@ -23,9 +23,15 @@ var truth = Property{
 }
 
 type truthChecker struct {
-	closing   map[int]bool     // processes in which Close was called
-	reported  []*journal.Event // errors that no stall explains
-	disrupted *time.Duration   // by the first fault, death of a process or broken change stream
+	closing  map[int]bool // processes in which Close was called
+	reported []report     // errors that nothing has explained so far
+}
+
+// report is an error. A fault of its process from since on explains it. A real process can report
+// one before the journal has the fault.
+type report struct {
+	*journal.Event
+	since time.Duration
 }
 
 func (h *truthChecker) Observe(s *State, event *journal.Event) {
@@ -33,8 +39,9 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 	case journal.ErrorReported:
 		// A call that Close interrupts returns ErrClosed. That is its result, and no failure.
 		interrupted := h.closing[event.Process] && causeClosed.begins(event.Data.(*journal.Problem).Error)
-		if !interrupted && !s.excused(byStall, s.stallMayCauseError(event.Process)) {
-			h.reported = append(h.reported, event)
+		isAskedFor := causeUndiscovered.in(event.Data.(*journal.Problem).Error) && s.mayMissEvents(event.Process)
+		if !interrupted && !s.excused(byOption, isAskedFor) && !s.excused(byStall, s.stallMayCauseError(event.Process)) {
+			h.reported = append(h.reported, report{event, s.errorsSince(event.Process)})
 		}
 		if problem := event.Data.(*journal.Problem).Error; causeEnginePanic.in(problem) ||
 			causeWrongPayload.begins(problem) && s.deposed < s.Now { // otherwise it may be reading from a deposed primary
@@ -46,27 +53,13 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 		h.closing[event.Process] = true
 	case journal.ProcessDied:
 		delete(h.closing, event.Process)
-		// An exit or panic of its own excuses nothing.
 		reason := event.Data.(*journal.End).Reason
-		if reason != sim.DiedByExit && reason != sim.DiedByPanic {
-			h.disrupted = cmp.Or(h.disrupted, new(event.Time))
-		}
 		// What a user's main function returns is no report of the engine.
 		if reason == sim.DiedByExit && slices.Contains(s.Journal.Ordinary, event.Process) {
-			h.reported = slices.DeleteFunc(h.reported, func(r *journal.Event) bool { return r.Process == event.Process && r.Step == event.Step })
-		}
-	case journal.ProcessClosed:
-		if event.Data.(*journal.Problem).Error != "" {
-			h.disrupted = cmp.Or(h.disrupted, new(event.Time))
-		}
-	case journal.EngineClosed:
-		if event.Data.(*journal.Closing).Error != "" {
-			h.disrupted = cmp.Or(h.disrupted, new(event.Time))
+			h.reported = slices.DeleteFunc(h.reported, func(r report) bool { return r.Process == event.Process && r.Step == event.Step })
 		}
 	case journal.Wrote:
 		checkRecorded(s, event)
-	case journal.FaultStruck, journal.StreamFailed:
-		h.disrupted = cmp.Or(h.disrupted, new(event.Time))
 	case journal.HandlerEnded:
 		checkTimeout(s, event)
 		if ended := event.Data.(*journal.Attempt); causeWrongPayload.begins(ended.Error) {
@@ -88,6 +81,13 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 	}
 }
 
+// mayMissEvents reports whether the process can have to report events that have expired: its group
+// has asked for that, or Pulse has published with a TTL.
+func (s *State) mayMissEvents(process int) bool {
+	return slices.ContainsFunc(s.enginesOf(process), func(e *Engine) bool { return !s.keepsUnfinished(e.Group) }) ||
+		slices.ContainsFunc(s.Events, func(e *Event) bool { return e.hadTTL })
+}
+
 // checkFencedOut checks that a success that is reported as fenced out was not recorded. The user
 // would expect a duplicate that never comes.
 func checkFencedOut(s *State, event *journal.Event) {
@@ -101,7 +101,7 @@ func checkFencedOut(s *State, event *journal.Event) {
 			continue
 		}
 		// A former primary may not show the success, and an unlocked attempt may have run twice.
-		uncertain := s.allFaulted || s.leases[allProcesses] != nil && s.leases[allProcesses].until != longAgo
+		uncertain := s.databaseFaultedSince(a.CreatedAt)
 		if !s.excused(byInexactTime, !s.exact()) && s.checkedUnless(byFault, uncertain) {
 			s.Violate("expected no report of a lost lease for attempt %d of delivery %s, whose success is recorded; saw %s",
 				a.Number, a.DeliveryID, report)
@@ -111,16 +111,16 @@ func checkFencedOut(s *State, event *journal.Event) {
 
 // checkCause checks that a handler is cancelled for a lost lease only after a fault.
 func checkCause(s *State, process int, cancelled *journal.Attempt) {
-	if causeLeaseLost.in(cancelled.Error) && !leaseLossExcused(s, process, s.Now, cancelled.Group, cancelled.Topic) {
+	if causeLeaseLost.in(cancelled.Error) && !leaseLossExcused(s, process, s.Now) {
 		s.Violate("expected attempt %d of delivery %s to keep its lease; "+
-			"saw it cancelled in %s, which had no fault",
+			"saw it cancelled in %s, whose faults cannot cost a lease",
 			cancelled.Number, cancelled.Delivery, s.Journal.ProcessName(process))
 	}
 }
 
 // leaseLossExcused reports whether a stall or a fault explains a lease that was lost at that time.
-func leaseLossExcused(s *State, process int, at time.Duration, group, topic string) bool {
-	return s.excused(byFault, s.mayLoseLease(process, at, s.isOrdered(group, topic))) ||
+func leaseLossExcused(s *State, process int, at time.Duration) bool {
+	return s.excused(byFault, s.mayLoseLease(process, at)) ||
 		s.excused(byStall, s.stallMayCostLease(process, at))
 }
 
@@ -129,7 +129,7 @@ func checkDates(s *State, c *Change[Attempt]) {
 	before, now := cmp.Or(c.Before, &Attempt{}), c.After
 	delivery := s.DeliveryOf(now.DeliveryID)
 	switch {
-	case c.Before == nil && delivery != nil && now.CreatedAt < delivery.CreatedAt-time.Hour: // a reply can be late
+	case c.Before == nil && delivery != nil && now.CreatedAt < delivery.CreatedAt-time.Hour-s.setBack: // a reply can be late
 		s.Violate("expected attempt %d to be no older than delivery %s; "+
 			"saw creation times of %v and %v",
 			now.Number, now.DeliveryID, now.CreatedAt, delivery.CreatedAt)
@@ -137,7 +137,7 @@ func checkDates(s *State, c *Change[Attempt]) {
 		s.Violate("expected no lease on unclaimed attempt %d of delivery %s; saw one until %v",
 			now.Number, now.DeliveryID, now.LockedUntil)
 	case now.Token == "":
-	case now.LockedUntil > s.latest(s.Now)+s.longestLease():
+	case now.LockedUntil > s.latest(s.Now)+s.setBack+s.longestLease():
 		s.Violate("expected attempt %d of delivery %s to be leased for at most a lock timeout; "+
 			"saw a lease until %v",
 			now.Number, now.DeliveryID, now.LockedUntil)
@@ -148,7 +148,7 @@ func checkDates(s *State, c *Change[Attempt]) {
 				now.Number, now.DeliveryID, now.StartedAt, now.LockedAt, now.HeartbeatAt)
 		}
 	case now.LockedUntil > before.LockedUntil && now.HeartbeatAt <= before.HeartbeatAt &&
-		s.Now.Truncate(time.Millisecond) > s.latest(before.HeartbeatAt) && !s.allFaulted:
+		s.Now.Truncate(time.Millisecond) > s.latest(before.HeartbeatAt) && !s.databaseFaultedSince(before.HeartbeatAt-s.setBack):
 		s.Violate("expected a renewal of attempt %d of delivery %s to advance heartbeatAt; "+
 			"saw it stay at %v",
 			now.Number, now.DeliveryID, now.HeartbeatAt)
@@ -198,9 +198,9 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 		}
 		// A worker that gives up was cancelled, which checkCause has judged.
 		if !gaveUp && s.Life(holder.Process) == holder.Life &&
-			!leaseLossExcused(s, holder.Process, s.Attempt.Before.LockedUntil, attempt.Group, attempt.Topic) {
+			!leaseLossExcused(s, holder.Process, s.Attempt.Before.LockedUntil) {
 			s.Violate("expected attempt %d of delivery %s to keep its lease; "+
-				"saw worker_lost, though %s had no fault",
+				"saw worker_lost, though the faults of %s cannot cost a lease",
 				attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(holder.Process))
 		}
 	case attempt.Code == "event_expired":
@@ -245,7 +245,10 @@ func checkDelivery(s *State, delivery *Delivery, process int) {
 
 func (h *truthChecker) Finish(s *State) {
 	for _, event := range h.reported {
-		if s.excused(byFault, h.disrupted != nil && *h.disrupted <= s.latest(event.Time)) {
+		explains := func(d disturbance) bool {
+			return d.touches(event.Process) && d.from <= s.latest(event.Time) && d.until >= s.earliest(event.since)-s.reconnectDelay()
+		}
+		if s.excused(byFault, slices.ContainsFunc(s.disturbances, explains)) {
 			continue
 		}
 		s.Violate("expected no error without a fault; saw %s report one at step %d: %s",

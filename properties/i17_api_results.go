@@ -8,10 +8,12 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/calls"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 // Publish fails only after a fault, never because its event is already stored, and stores no other
-// event. Subscribe refuses a duplicate or a closed engine, returns the policy in force, and never
+// event. It claims a refusal only if it has stored nothing.
+// Subscribe refuses a duplicate or a closed engine, returns the policy in force, and never
 // downgrades it. A new group that starts at the latest event gets none from before.
 // In a generated workload, each call also keeps the promises of the model in package calls.
 var apiResults = Property{
@@ -20,7 +22,7 @@ var apiResults = Property{
 	New: func() Checker {
 		return &apiResultsChecker{
 			calls: map[int]time.Duration{}, began: map[groupTopic]time.Duration{}, returned: map[string]bool{},
-			lastPublish: map[int]int{},
+			lastPublish: map[int]int{}, publishing: map[int]int{},
 		}
 	},
 }
@@ -37,6 +39,8 @@ type apiResultsChecker struct {
 	returned map[string]bool // events that Publish returned
 	// By task: the step of its last successful Publish, or -1 once one has failed.
 	lastPublish map[int]int
+	// By task: the step of the first command of its current Publish.
+	publishing map[int]int
 }
 
 type groupTopic struct{ group, topic string }
@@ -64,6 +68,9 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 	}
 	switch event.Kind {
 	case journal.Issued:
+		if _, inCall := a.publishing[event.Task]; !inCall && event.Data.(*journal.Command).Point == string(protocol.Publish) {
+			a.publishing[event.Task] = event.Step
+		}
 		if strings.HasPrefix(event.Data.(*journal.Command).Point, "subscription.") {
 			a.upToDate = append(a.upToDate, event.Task)
 			if _, inCall := a.calls[event.Task]; !inCall {
@@ -85,6 +92,7 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 		}
 	case journal.Published:
 		s.checked()
+		a.checkRefusal(s, event)
 		a.recordPublish(event)
 		switch publication, name := event.Data.(*journal.Publication), s.Journal.ProcessName(event.Process); {
 		case serverCode(publication.Error) == store.CodeDuplicateKey:
@@ -124,6 +132,23 @@ func interruptedCaller(s *State, event *journal.Event) bool {
 	return h != nil && causeClosed.begins(h.cause)
 }
 
+// checkRefusal judges an error of Publish that does not say that its outcome is unknown. The caller
+// may then publish again.
+func (a *apiResultsChecker) checkRefusal(s *State, event *journal.Event) {
+	publication := event.Data.(*journal.Publication)
+	began, sent := a.publishing[event.Task]
+	delete(a.publishing, event.Task)
+	if !sent || event.Task == 0 || publication.Error == "" || publication.InTransaction || causeUnknown.in(publication.Error) {
+		return
+	}
+	for _, stored := range s.Events {
+		if stored.author.Task == event.Task && stored.step >= began {
+			s.Violate("expected an unknown outcome from Publish in %s, which has stored event %s; saw the refusal %s",
+				s.Journal.ProcessName(event.Process), stored.ID, publication.Error)
+		}
+	}
+}
+
 func (a *apiResultsChecker) recordPublish(event *journal.Event) {
 	publication := event.Data.(*journal.Publication)
 	a.returned[publication.Event] = true
@@ -137,6 +162,7 @@ func (a *apiResultsChecker) recordPublish(event *journal.Event) {
 
 func (a *apiResultsChecker) checkSubscription(s *State, event *journal.Event, got *journal.Subscription) {
 	s.checked()
+	began := a.calls[event.Task]
 	delete(a.calls, event.Task)
 	process, this := s.Journal.ProcessName(event.Process), subscriber{event.Process, got.Group, got.Topic}
 	engines := 0 // each may have one
@@ -165,7 +191,7 @@ func (a *apiResultsChecker) checkSubscription(s *State, event *journal.Event, go
 	a.upToDate = slices.DeleteFunc(a.upToDate, func(task int) bool { return task == event.Task })
 
 	stored := s.SubscriptionOf(got.Group, got.Topic)
-	if stored == nil || stored.AtMostOnce || s.Faulted(event.Process) {
+	if stored == nil || stored.AtMostOnce || s.faultedSince(event.Process, began-s.longestLease()) {
 		return // there are no retries, or a newer policy overtook the delayed call
 	}
 	if upToDate && (got.MaxRetries != stored.MaxRetries || got.RetryDelay != stored.RetryDelay) {
@@ -194,7 +220,7 @@ func (a *apiResultsChecker) Finish(s *State) {
 	}
 	for _, delivery := range s.Deliveries {
 		subscription, event := s.SubscriptionOf(delivery.Group, delivery.Topic), s.EventOf(delivery.EventID)
-		if subscription == nil || event == nil || !subscription.latest || event.First != event.Position && !s.inTransaction[event.ID] {
+		if subscription == nil || event == nil || !subscription.latest || subscription.sharesStart || event.First != event.Position && !s.inTransaction[event.ID] {
 			continue
 		}
 		if began := a.began[groupTopic{delivery.Group, delivery.Topic}]; event.Stored < began {

@@ -140,7 +140,7 @@ func inBackground(point string) bool {
 	part, _, _ := strings.Cut(point, ".")
 	return point == "event.read" || point == "event.keep" || point == "event.delete" ||
 		slices.Contains([]string{
-			"discovery", "cursor", "delivery", "attempt", "order", "retention", "reap", "reconcile", "leftover", "stream", "collect",
+			"discovery", "cursor", "delivery", "attempt", "order", "retention", "reap", "reconcile", "leftover", "stream", "collect", "key",
 		}, part)
 }
 
@@ -183,7 +183,7 @@ func (u *errorReportingChecker) closing(s *State, process int, closes func(task 
 		if h.Process != process || h.Life != s.Life(process) || !closes(h.Task) {
 			continue
 		}
-		if h.postponed || max(h.returnedAt, s.LastFault) >= recorded {
+		if h.postponed || max(h.returnedAt, s.disturbedUntil(process)) >= recorded {
 			continue
 		}
 		lost := func(a *Attempt) bool { return a.Number == h.Number && u.reaped[a.ID] }

@@ -56,11 +56,7 @@ func (p *progressChecker) checkWait(s *State, d *Delivery) {
 		s.excused(byFault, p.disturbed) {
 		return
 	}
-	var poll time.Duration
-	for _, engine := range s.Engines {
-		poll = max(poll, engine.PollInterval)
-	}
-	bound := 2*poll + protocol.MaxDiscoveryDelay + time.Duration(roundTripsPerTopic*len(s.Subscriptions))*p.latency
+	bound := 2*s.paceOf(d.Group).poll + protocol.MaxDiscoveryDelay + time.Duration(roundTripsPerTopic*len(s.Subscriptions))*p.latency
 	waited := s.Now - max(event.Stored, subscription.since, p.last[groupTopic{d.Group, d.Topic}])
 	// All replicas wait for a discovery lease that a stalled one has left to expire.
 	stalled := waited > bound && s.stalledSince(allProcesses, s.Now-bound-s.longestLease())

@@ -59,7 +59,7 @@ func reopened(c *Change[Delivery], event *journal.Event) bool {
 
 // skipped reports whether the change is an operator's skip.
 func skipped(c *Change[Attempt], event *journal.Event) bool {
-	return c != nil && c.Before != nil && c.Before.Status == "pending" && c.After.Code == "skipped" &&
+	return c != nil && (c.Before == nil || c.Before.Status == "pending") && c.After.Code == "skipped" &&
 		operatorStep(event)
 }
 
@@ -83,7 +83,7 @@ func (s *State) applyOperatorAction(event *journal.Event, write *journal.Write) 
 	case s.Subscription != nil:
 		now := s.Subscription.After
 		if paused := document.Get(write.Document, "paused") == true; paused != now.paused {
-			now.paused, now.pauseChanged, s.lastAction = paused, s.Now, s.Now
+			now.paused, now.pauseChanged, s.actedOn[now.Group] = paused, s.Now, s.Now
 		}
 	case reopened(s.Delivery, event):
 		now := s.Delivery.After
@@ -98,13 +98,15 @@ func (s *State) applyOperatorAction(event *journal.Event, write *journal.Write) 
 			now.retry.after = failed
 			now.retry.overtaken = true
 		}
-		s.lastAction = s.Now
+		s.actedOn[now.Group] = s.Now
 	case s.Attempt != nil && s.Attempt.Before == nil && write.Point == string(protocol.AttemptRetry):
 		if d := s.DeliveryOf(s.Attempt.After.DeliveryID); d != nil && d.retry.grants(s.Attempt.After) {
 			d.retry.overtaken = true
 		}
-	case skipped(s.Attempt, event), ranNow(s.Attempt, event), dismissed(s.Delivery):
-		s.lastAction = s.Now
+	case skipped(s.Attempt, event), ranNow(s.Attempt, event):
+		s.actedOn[s.Attempt.After.Group] = s.Now
+	case dismissed(s.Delivery):
+		s.actedOn[s.Delivery.After.Group] = s.Now
 	}
 }
 
@@ -133,10 +135,7 @@ func checkRecorded(s *State, event *journal.Event) {
 
 // hasSeenPauseState reports whether the process must have polled since the latest pause or resume.
 func (s *State) hasSeenPauseState(process int, subscription *Subscription) bool {
-	since := subscription.pauseChanged
-	if s.Faulted(process) {
-		since = max(since, s.LastFault)
-	}
+	since := max(subscription.pauseChanged, s.disturbedUntil(process))
 	return !slices.ContainsFunc(s.Engines, func(e *Engine) bool {
 		return e.Process == process && s.Now <= s.latest(since+e.PollInterval+s.stallTime(process, since, s.Now))
 	})
@@ -147,10 +146,17 @@ func (s *State) heldBack(process int, subscription *Subscription) bool {
 	return subscription.paused || subscription.pauseChanged > 0 && !s.hasSeenPauseState(process, subscription)
 }
 
-// completedOnce reports whether the group has completed the event, even if it was retried since.
-func (s *State) completedOnce(group, event string) bool {
+// completedOnce reports whether the group has let later events pass this one, even if it was
+// retried since. In the order by key, a failure does not.
+func (s *State) completedOnce(sub *Subscription, event string) bool {
 	return slices.ContainsFunc(s.Deliveries, func(d *Delivery) bool {
-		return d.Group == group && d.EventID == event && (d.Terminal() || d.retry.after > 0)
+		if d.Group != sub.Group || d.EventID != event {
+			return false
+		}
+		if sub.ByKey {
+			return !d.holdsKey() || d.retry.givenUp
+		}
+		return d.Terminal() || d.retry.after > 0
 	})
 }
 
@@ -165,6 +171,9 @@ func (h *history) operatorWrote(s *State, event *journal.Event) {
 	case reopened(d, event):
 		h.addExternal(reopens, call, d.After.ID, d.After.retry.after, event)
 	case skipped(a, event):
+		if a.Before == nil { // it has waited behind the head of its ordering key
+			h.addExternal(retries, call, a.After.DeliveryID, a.After.Number, event)
+		}
 		h.addExternal(skips, call, a.After.DeliveryID, a.After.Number, event)
 	case a != nil && a.Before == nil:
 		h.addExternal(retries, call, a.After.DeliveryID, a.After.Number, event)

@@ -60,8 +60,44 @@ func (s *State) partialStateOf(d *Delivery) partialState {
 	return p
 }
 
+// lastWrite is the latest step of a delivery, which a report of a missing one names.
+type lastWrite struct {
+	point   string
+	process int
+	at      time.Duration
+}
+
+// describeLastStep continues a violation about a delivery that has stopped, which may be nil.
+func (s *State) describeLastStep(d *Delivery) string {
+	if d == nil || d.lastWrite.process == 0 {
+		return ""
+	}
+	w := d.lastWrite
+	return fmt.Sprintf("; the last write was %s of %s at %v", w.point, s.Journal.ProcessName(w.process), w.at)
+}
+
+// heldByKey reports whether a delivery waits for an earlier one of its ordering key, and otherwise
+// since when it has not.
+func (s *State) heldByKey(d *Delivery) (freed time.Duration, held bool) {
+	sub, event := s.SubscriptionOf(d.Group, d.Topic), s.EventOf(d.EventID)
+	if sub == nil || !sub.ByKey || event == nil {
+		return 0, false
+	}
+	for _, other := range s.Deliveries {
+		earlier := s.EventOf(other.EventID)
+		if other == d || other.Group != d.Group || earlier == nil || earlier.Topic != d.Topic || earlier.orderingKey != event.orderingKey {
+			continue
+		}
+		// Legacy and stamped events have no guaranteed order, so either may be the head.
+		if !event.First.Before(earlier.First) {
+			freed, held = max(freed, other.freedKey), held || other.holdsKey()
+		}
+	}
+	return freed, held
+}
+
 // trackPartialStates follows a write to a delivery or to one of its attempts.
-func (s *State) trackPartialStates() {
+func (s *State) trackPartialStates(write lastWrite) {
 	var d *Delivery
 	switch {
 	case s.Delivery != nil:
@@ -72,6 +108,7 @@ func (s *State) trackPartialStates() {
 	if d == nil {
 		return
 	}
+	d.lastWrite = write
 	before, now := s.partial[d.ID], s.partialStateOf(d)
 	isSame := before.missing == now.missing && before.attempt == now.attempt
 	if isSame && now.missing != missingReap { // a renewal moves the expiry
@@ -106,7 +143,7 @@ func (s *State) remainingPartialStates() (all []partialState) {
 			}
 			p := partialState{
 				missing: missingDelivery, group: subscription.Group, topic: event.Topic, event: event.ID,
-				since: max(event.Stored, subscription.since, s.lastAction), step: event.step,
+				since: max(s.publishedBy(event), subscription.since), step: event.step,
 			}
 			if d := first[groupEvent{p.group, p.event}]; d != nil {
 				p.repaired = true
@@ -121,34 +158,33 @@ func (s *State) remainingPartialStates() (all []partialState) {
 // followUpPolls is how many polls may pass before a missing write that needs no scan is made.
 const followUpPolls = 3
 
-// The options that stand in for those of a worker that does not report its own.
-const (
-	defaultPollInterval = 3 * time.Second
-	defaultLockTimeout  = 30 * time.Second
-)
-
 // repairTime is how long the write may be missing once faults have stopped.
 func (s *State) repairTime(p partialState) time.Duration {
-	var poll, lock time.Duration
-	for _, engine := range s.Engines {
-		if engine.Group == p.group {
-			poll = max(poll, cmp.Or(engine.PollInterval, defaultPollInterval))
-			lock = max(lock, cmp.Or(engine.LockTimeout, defaultLockTimeout))
-		}
-	}
+	pace := s.paceOf(p.group)
+	poll, lock := pace.poll, pace.lock
 	bound := followUpPolls*poll + time.Second
 	switch p.missing {
 	case missingAttempt, missingEnd:
-		// Reconciliation may have to scan the backlog twice, and each poll must advance that scan
-		// by at least one delivery.
-		bound += 2 * time.Duration(len(s.Deliveries)) * poll
+		bound += s.scanTime(p.group)
 	case missingDelivery:
-		bound += lock // a dead process may hold the discovery lease
+		bound += lock + s.setBack // a dead process may hold the discovery lease
 		if s.EventOf(p.event).Position.Legacy() {
 			bound += protocol.SweepLeases * lock // if its notification was lost
 		}
 	}
 	return bound
+}
+
+// scanTime is how long reconciliation may take to reach a delivery. It may have to scan the group's
+// backlog twice, and each poll must advance that scan by at least one delivery.
+func (s *State) scanTime(group string) time.Duration {
+	backlog := 0
+	for _, d := range s.Deliveries {
+		if d.Group == group {
+			backlog++
+		}
+	}
+	return 2 * time.Duration(backlog) * s.paceOf(group).poll
 }
 
 // overdue describes a repair that has come too late or not at all, and otherwise returns "". The
@@ -162,7 +198,15 @@ func (s *State) overdue(p partialState) string {
 	if p.repaired {
 		until = p.repairedAt
 	}
-	since := max(p.since, s.LastFault, s.servedSince(p.group, p.topic))
+	undisturbed, _ := s.undisturbedSince(p.group)
+	since := max(p.since, undisturbed, s.servedSince(p.group, p.topic))
+	if p.delivery != nil && until > since {
+		freed, held := s.heldByKey(p.delivery)
+		if held {
+			return ""
+		}
+		since = max(since, freed)
+	}
 	took := until - since
 	if !p.repaired && took >= 0 && p.step < s.step/2 && s.endedInBusyLoop() { // in which no time passes
 		return fmt.Sprintf("once faults had stopped; saw it still missing after %d steps of a busy loop", s.step-p.step)
@@ -177,5 +221,5 @@ func (s *State) overdue(p partialState) string {
 	if p.repaired {
 		return fmt.Sprintf("within %v of the last fault; saw it take %v", bound, took)
 	}
-	return fmt.Sprintf("within %v of the last fault; saw it still missing after %v", bound, took)
+	return fmt.Sprintf("within %v of the last fault; saw it still missing after %v%s", bound, took, s.describeLastStep(p.delivery))
 }

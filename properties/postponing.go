@@ -69,7 +69,7 @@ func checkDueDate(s *State, c *Change[Attempt], event *journal.Event) {
 	}
 	switch {
 	case c.Before == nil:
-		if now.Number == 1 && stored != nil && stored.delay > 0 && now.Due < stored.notBefore && !s.inheritsEndedWait(now, stored) {
+		if now.Number == 1 && stored != nil && stored.delay > 0 && now.Due < stored.notBefore && now.Status == "pending" && !s.inheritsEndedWait(now, stored) {
 			s.Violate("expected delayed event %s to be due at %v; saw %v", now.EventID, stored.notBefore, now.Due)
 		}
 		if old := s.inheritedWait(now); old != nil && now.Due < old.Due && s.latest(s.Now) < old.Due {
@@ -78,6 +78,11 @@ func checkDueDate(s *State, c *Change[Attempt], event *journal.Event) {
 		}
 	case snoozed(event):
 		checkSnooze(s, now)
+	case pointOf(event) == string(protocol.KeyYield): // it has not run; I8 bounds the wait
+	case pointOf(event) == string(protocol.AttemptRedate):
+		if c.Before.Due > c.Before.CreatedAt || c.Before.snoozed {
+			s.Violate("expected attempt %d of delivery %s to keep its delay; saw it made due", now.Number, now.DeliveryID)
+		}
 	case now.Due != c.Before.Due && !(ranNow(c, event) && now.Due <= s.latest(s.Now)):
 		s.Violate("expected attempt %d of delivery %s to stay due at %v; saw %s move it to %v",
 			now.Number, now.DeliveryID, c.Before.Due, pointOf(event), now.Due)

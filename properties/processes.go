@@ -50,6 +50,7 @@ type Engine struct {
 	legacyWindow    time.Duration
 	keepsUnfinished bool // it has not asked for ExpireUnfinished
 	closing         bool // the journal has its own Close
+	died            bool
 	// opened and until are when it was opened, and when it or its process first began to close.
 	// until is zero before that, and after a crash.
 	opened, until time.Duration
@@ -99,9 +100,7 @@ func (s *State) engineClosing(process int, closing *journal.Closing) {
 		s.left[process] = true
 	}
 	if closing.Abandoned { // the engine stops renewing its leases, as after a crash
-		s.faulted[process] = true
-		s.disturbed[process] = max(s.disturbed[process], s.Now)
-		s.riskOf(process).until = max(s.riskOf(process).until, s.Now)
+		s.disturb(process, lostLeases)
 	}
 }
 
@@ -134,12 +133,16 @@ func (s *State) subscribed(event *journal.Event, subscription *journal.Subscript
 	case stored == nil:
 	case stored.subscribedStep == 0:
 		stored.subscribedStep, stored.since = event.Step, event.Time
-		stored.latest = subscription.Latest && !(subscription.FirstGetsAll && stored.isFirst)
+		stored.latest, stored.owedFrom = subscription.Latest, event.Step
+		if subscription.FirstGetsAll {
+			s.joinDeploy(stored)
+		}
 	case stored.latest && stored.recreated.task == event.Task: // the subscriber saw a new group
 		stored.subscribedStep = max(stored.subscribedStep, stored.recreated.step)
+		stored.owedFrom = stored.subscribedStep
 	}
 	if s.left[event.Process] {
-		s.LastFault = max(s.LastFault, event.Time) // the process was away until now
+		s.disturb(event.Process, lateNotice) // the process was away until now
 	}
 	for _, engine := range slices.Backward(s.Engines) {
 		if engine.Process == event.Process && engine.Group == subscription.Group {
@@ -147,6 +150,36 @@ func (s *State) subscribed(event *journal.Event, subscription *journal.Subscript
 			return
 		}
 	}
+}
+
+// joinDeploy sets what a new group without an OffsetReset is owed: the same as the others that have
+// started within a deploy. At the very end of that time, it may be either.
+func (s *State) joinDeploy(sub *Subscription) {
+	const margin = time.Minute
+	sub.byDefault, sub.latest = true, false
+	for _, other := range s.Subscriptions {
+		if other == sub || other.Topic != sub.Topic {
+			continue
+		}
+		age := s.Now - other.created
+		if other.gone || other.recreated.step != 0 || age+s.jump > protocol.DeployWindow-margin {
+			sub.latest = true
+		}
+		sub.sharesStart = sub.sharesStart || other.gone || sub.created-other.created < protocol.DeployWindow+margin+s.jump
+	}
+	for _, other := range s.Subscriptions {
+		isSibling := other.Topic == sub.Topic && other.byDefault && other.latest && !other.gone && s.jump == 0
+		if isSibling && s.Now-other.created < protocol.DeployWindow-margin && !other.sharesStart && !s.removedFrom(sub.Topic) {
+			sub.owedFrom = min(sub.owedFrom, other.owedFrom)
+		}
+	}
+}
+
+// removedFrom reports whether a subscription to the topic was ever deleted.
+func (s *State) removedFrom(topic string) bool {
+	return slices.ContainsFunc(s.Subscriptions, func(sub *Subscription) bool {
+		return sub.Topic == topic && (sub.gone || sub.recreated.step != 0)
+	})
 }
 
 func (s *State) handlerStarted(event *journal.Event, attempt *journal.Attempt) {
@@ -224,26 +257,6 @@ func (s *State) Claimer(token string) Claimer { return s.claimers[token] }
 func (s *State) Frozen(process int) bool {
 	thawed, was := s.thawed[process]
 	return s.frozen[process] || (was && s.latest(thawed) >= s.Now)
-}
-
-// Faulted reports whether a fault has affected the process.
-func (s *State) Faulted(process int) bool { return s.allFaulted || s.faulted[process] }
-
-// faultedSince reports whether a fault has affected the process at or after the given time.
-func (s *State) faultedSince(process int, t time.Duration) bool {
-	return s.Faulted(process) && max(s.allDisturbed, s.disturbed[process]) >= s.earliest(t)-s.reconnectDelay()
-}
-
-// recentlyFaulted reports whether the process can have lost a lease at the given time: a fault
-// affected it within one lock timeout before.
-func (s *State) recentlyFaulted(process int, at time.Duration) bool {
-	longest := time.Duration(0)
-	for _, e := range s.Engines {
-		if e.Process == process {
-			longest = max(longest, e.LockTimeout)
-		}
-	}
-	return s.faultedSince(process, at-longest)
 }
 
 // Author returns the task and incarnation that caused the event. A write enters the journal when a

@@ -77,17 +77,7 @@ func (s *State) stallMayCostLease(process int, at time.Duration) bool {
 	return s.stalledBetween(process, at-2*s.longestLease(), at)
 }
 
-// stallMayCauseError reports whether a stall can explain an error that the process gets now. A
-// handler that lost its lease causes errors for as long as it runs, and just after.
+// stallMayCauseError reports whether a stall can explain an error that the process gets now.
 func (s *State) stallMayCauseError(process int) bool {
-	if len(s.stalls) == 0 {
-		return false
-	}
-	since := s.Now
-	for _, h := range s.Handlers {
-		if h.Process == process && (!h.Ended || h.Returned && h.returnedAt >= s.Now-s.longestLease()) {
-			since = min(since, h.Started)
-		}
-	}
-	return s.stalledSince(process, since-2*s.longestLease())
+	return len(s.stalls) > 0 && s.stalledSince(process, s.errorsSince(process))
 }

@@ -2,11 +2,13 @@ package properties
 
 import (
 	"fmt"
-	"math"
+	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
+	"github.com/fencepost-sim/fencepost/sim"
 )
 
 // State is shared by all properties: the decoded documents as the journal shows them, and the
@@ -36,17 +38,19 @@ type State struct {
 	// unblocked is set if the current event applies a command that has waited for a lock.
 	unblocked bool
 
-	Now           time.Duration
-	Ended         string // the reason, once the run has ended
-	LastFault     time.Duration
-	Forced        time.Duration // how far the clock was advanced while tasks were runnable
-	stalls        []stall
-	stallsKnown   bool          // see readStallsAhead
-	lastAction    time.Duration // of an operator
-	prefixes      []string      // of the engines' collections
+	Now         time.Duration
+	Ended       string        // the reason, once the run has ended
+	Forced      time.Duration // how far the clock was advanced while tasks were runnable
+	stalls      []stall
+	stallsKnown bool                     // see readStallsAhead
+	actedOn     map[string]time.Duration // by group: when an operator last acted on it
+	allowances
+	scansInPages  bool     // a poll has not reached all pending deliveries
+	prefixes      []string // of the engines' collections
 	start         time.Time
 	slack         time.Duration // see clock.go
 	step          int
+	event         *journal.Event // the current one
 	verdict       *Verdict
 	events        map[string]*Event
 	inTransaction map[string]bool  // events that were published in a transaction
@@ -61,18 +65,9 @@ type State struct {
 	closingTasks  map[int]bool // those of the engines that user code has begun to close
 	claimers      map[string]Claimer
 	sentAt        map[int]time.Duration // by task: when it issued its last command
-	faulted       map[int]bool
-	allFaulted    bool
-	jump          time.Duration         // the largest jump of cluster time
-	jumpedTo      time.Duration         // until when the seconds of cluster time stand still
-	disturbed     map[int]time.Duration // process → until when
-	allDisturbed  time.Duration         // until when
-	leases        map[int]*leaseRisk    // by process
-	deposed       time.Duration         // until when a client may mistake a former primary for the primary
 	frozen        map[int]bool
 	left          map[int]bool // unsubscribed, or closed an engine that had subscribed
 	thawed        map[int]time.Duration
-	drift         map[int]time.Duration // the most that a process's clock gains in an hour
 	frozenAt      map[int]time.Duration // when a process last froze
 	origins       map[groupTopic]string // see originOf
 	service       service
@@ -81,13 +76,13 @@ type State struct {
 
 func newState(j *journal.Journal) *State {
 	return &State{
-		Journal: j, Guards: newGuards(storeOf(j)), prefixes: prefixesIn(j),
+		event: &journal.Event{}, Journal: j, Guards: newGuards(storeOf(j)), prefixes: prefixesIn(j),
 		events: map[string]*Event{}, inTransaction: map[string]bool{}, uncommitted: map[int][]string{},
 		deliveries: map[string]*Delivery{}, attempts: map[string]*Attempt{}, byDelivery: map[string][]*Attempt{},
-		lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, faulted: map[int]bool{},
-		disturbed: map[int]time.Duration{}, leases: map[int]*leaseRisk{}, deposed: -1, frozen: map[int]bool{},
+		lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, actedOn: map[string]time.Duration{},
+		allowances: allowances{deposed: -1, drift: map[int]time.Duration{}}, frozen: map[int]bool{},
 		left: map[int]bool{}, thawed: map[int]time.Duration{}, closingTasks: map[int]bool{}, taskStarts: map[int]time.Duration{},
-		frozenAt: map[int]time.Duration{}, drift: map[int]time.Duration{}, origins: map[groupTopic]string{},
+		frozenAt: map[int]time.Duration{}, origins: map[groupTopic]string{},
 		committing: map[int]bool{}, sentAt: map[int]time.Duration{},
 		service: service{periods: map[groupTopic]servicePeriod{}}, partial: map[string]partialState{},
 	}
@@ -97,7 +92,14 @@ func newState(j *journal.Journal) *State {
 const maxViolations = 20
 
 // Violate records a violation of the current property.
-func (s *State) Violate(format string, values ...any) { s.violateAt(s.step, s.Now, format, values...) }
+// If a write causes it, the text names that command.
+func (s *State) Violate(format string, values ...any) {
+	what := fmt.Sprintf(format, values...)
+	if write, ok := s.event.Data.(*journal.Write); ok && s.event.Process != 0 && !strings.Contains(what, write.Point) {
+		what += fmt.Sprintf(" (%s of %s)", write.Point, s.Journal.ProcessName(s.event.Process))
+	}
+	s.violateAt(s.step, s.Now, "%s", what)
+}
 
 // violateAt is Violate for a violation that is detected after it happened.
 func (s *State) violateAt(step int, at time.Duration, format string, values ...any) {
@@ -119,7 +121,7 @@ const commitPoint = "driver.commitTransaction"
 
 // apply updates the state with an event, before the properties see it.
 func (s *State) apply(event *journal.Event) {
-	s.step, s.Now = event.Step, event.Time
+	s.step, s.Now, s.event = event.Step, event.Time, event
 	s.Subscription, s.Delivery, s.Attempt, s.Unstored = nil, nil, nil, false
 	s.unblocked = false
 	s.repaired.missing = nothingMissing
@@ -153,18 +155,21 @@ func (s *State) apply(event *journal.Event) {
 	case journal.ProcessThawed:
 		s.frozen[event.Process], s.thawed[event.Process] = false, event.Time
 	case journal.ProcessDied:
-		if s.faulted[event.Process] { // the fault may have made it exit
-			s.riskOf(event.Process).until = max(s.riskOf(event.Process).until, event.Time)
+		// An exit or a panic of its own excuses nothing, unless a fault may have caused it.
+		reason := event.Data.(*journal.End).Reason
+		if (reason != sim.DiedByExit && reason != sim.DiedByPanic) || s.recentlyFaulted(event.Process, event.Time) {
+			s.disturb(event.Process, lostLeases)
 		}
 		s.frozen[event.Process] = false
 		s.endHandlers(event.Process)
+		for _, e := range s.enginesOf(event.Process) {
+			e.died = true
+		}
 	case journal.ProcessClosing:
 		s.processClosing(event.Process)
 	case journal.ProcessClosed:
 		if event.Data.(*journal.Problem).Error != "" { // it exits, and its handlers are cut off
-			s.faulted[event.Process], s.LastFault = true, max(s.LastFault, event.Time)
-			s.disturbed[event.Process] = math.MaxInt64 // in this life
-			s.riskOf(event.Process).until = math.MaxInt64
+			s.disturb(event.Process, lostLeases)
 		}
 	case journal.EngineOpened:
 		s.opened(event.Process, event.Data.(*journal.Engine))
@@ -178,7 +183,7 @@ func (s *State) apply(event *journal.Event) {
 		s.wrote(event, event.Data.(*journal.Write))
 	case journal.Deleted, journal.Expired:
 		if write := event.Data.(*journal.Write); s.ofEngine(write) {
-			s.deleted(write.Key)
+			s.deleted(write)
 		}
 	case journal.Published:
 		s.published(event.Task, event.Data.(*journal.Publication))
@@ -196,56 +201,14 @@ func (s *State) apply(event *journal.Event) {
 		s.handler(event)
 	case journal.Remarked:
 		s.noteTimeout(event, event.Data.(*journal.Remark))
+		remark := *event.Data.(*journal.Remark)
+		s.noDeadlines = s.noDeadlines || remark.Text == protocol.NoDeadlinesRemark
+		s.scansInPages = s.scansInPages || remark == journal.Remark{Text: sizes.Remark, Detail: string(sizes.ReconcilePass)}
+	case journal.StreamFailed:
+		s.disturb(event.Process, lateNotice)
 	case journal.EffectForgotten:
 		s.effectLost(event.Data.(*journal.Effect))
 	}
-}
-
-func (s *State) faultInjected(event *journal.Event, fault *journal.Fault) {
-	s.faulted[event.Process] = true
-	span := fault.Span
-	switch fault.Kind {
-	case faults.Refuse, faults.Failover, faults.Lag:
-		s.allFaulted = true // the server refuses or delays every process
-	case faults.DeleteSubscriptions:
-		s.allFaulted = true // the subscription's leases and latest policy are lost
-	case faults.Rollback:
-		s.allFaulted = true
-		span *= 2 // the election, and then the time until every client notices
-	case faults.SlowDatabase:
-		span *= faults.SlowSpans + 1
-	case faults.ClusterTimeJump:
-		s.jump, s.jumpedTo = max(s.jump, span), max(s.jumpedTo, event.Time+span)
-		span = 0 // the engine must not wait for it to end
-	case faults.RouterClock:
-		// Another process's router can be skewed as far in the other direction.
-		s.tolerate(min(2*span.Abs(), maxRouterSkew))
-		span = 0
-	case faults.SetClock, faults.Drift:
-		span = 0 // Span is an offset, not a duration
-	}
-	if fault.Kind == faults.Drift {
-		s.drift[event.Process] = max(s.drift[event.Process], fault.Span)
-	}
-	s.LastFault = max(s.LastFault, event.Time+span)
-	until := event.Time + span
-	// a fault in that interval can delay a reply
-	if fault.Kind == faults.Failover || fault.Kind == faults.Rollback || event.Time <= s.deposed {
-		s.deposed = max(s.deposed, until)
-	}
-	switch fault.Kind {
-	case faults.SetClock, faults.Drift, faults.RouterClock:
-		until = math.MaxInt64 // the clock stays wrong
-	}
-	if s.allFaulted {
-		s.allDisturbed = max(s.allDisturbed, until)
-	}
-	s.disturbed[event.Process] = max(s.disturbed[event.Process], until)
-	target := event.Process
-	if fault.Kind == faults.Unlock {
-		target = allProcesses
-	}
-	s.riskOf(target).add(fault.Kind, event.Time, until, s.longestLease())
 }
 
 // afterObserve applies the changes that properties must not see while they observe the event.
@@ -294,12 +257,12 @@ func (s *State) issued(task int, point string) {
 // met the locks of a transaction, which outlive a client that dies. Recovery begins when they end.
 func (s *State) applied(event *journal.Event) {
 	sent := s.sentAt[event.Task]
-	if !s.exact() || s.Now <= max(sent, s.LastFault) || s.stalledSince(event.Process, sent) {
+	if !s.exact() || s.Now <= max(sent, s.disturbedUntil(event.Process)) || s.stalledSince(event.Process, sent) {
 		return
 	}
 	if inBackground(event.Data.(*journal.Reply).Point) {
 		s.unblocked = true
-		s.LastFault = s.Now
+		s.disturbances = append(s.disturbances, disturbance{event.Process, outage, sent, s.Now})
 	}
 }
 

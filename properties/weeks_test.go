@@ -52,7 +52,7 @@ func TestNoEventIsLostOverWeeks(t *testing.T) {
 // crashPoints has the step after which each run has a crash. The first has none.
 var crashPoints = []store.Point{
 	"", protocol.DeliveryCreate, protocol.AttemptFail, protocol.CollectDeliveries, protocol.EventKeep,
-	protocol.RetentionReview,
+	protocol.CollectLease,
 }
 
 func checkAllFinished(t *testing.T, run *scenarios.Run, status string) {

@@ -277,6 +277,9 @@ const Snoozed = "fencepost: snoozed for "
 // TimeoutRemark is the remark in which a workload's handler repeats its timeout.
 const TimeoutRemark = "has a timeout of"
 
+// NoDeadlinesRemark is the remark of a simulated store that cannot give up a silent call.
+const NoDeadlinesRemark = "has a store without deadlines"
+
 // DelayHeader is the header in which a workload repeats the delay of a publication.
 const DelayHeader = "workload-delay"
 
@@ -285,6 +288,9 @@ const KeyHeader = "workload-key"
 
 // OrderingKeyHeader is the header in which a workload repeats the ordering key of a publication.
 const OrderingKeyHeader = "workload-ordering-key"
+
+// Undiscovered marks the error with which the engine reports events that a group has missed.
+const Undiscovered = "may have expired before group"
 
 // Panicked marks the error with which the engine reports its own panic.
 const Panicked = "panic in the engine"

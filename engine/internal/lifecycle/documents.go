@@ -102,7 +102,7 @@ type Subscription struct {
 	PollInterval  time.Duration // zero if no replica has recorded one
 	Replica       ReplicaOptions
 
-	CreatedAt    bson.DateTime // by its creator's clock
+	CreatedAt    bson.DateTime
 	ResumedAt    bson.DateTime // when an operator last ended a pause, or zero
 	DiscoveredAt bson.DateTime // when a replica of an earlier release last scanned, or zero
 	Gap          Gap

@@ -66,7 +66,7 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, request Reque
 		return own, err
 	}
 	created := lifecycle.Subscription{ID: r.Host.NewID(), Policy: wanted, PollInterval: r.PollInterval, Replica: request.Replica}
-	now := bson.NewDateTimeFromTime(r.Host.Now())
+	now := bson.NewDateTimeFromTime(r.ServerNow())
 	omitted := 0
 	if replaces != "" {
 		if err := r.takeOver(ctx, topic, replaces, &created); err != nil {

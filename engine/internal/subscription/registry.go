@@ -202,7 +202,7 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 		Moved: topic.Stamped.Moved, Skipped: topic.skipped, DueDates: topic.DueDates,
 		Predecessors: topic.Predecessors, PollInterval: r.PollInterval, Replica: topic.Replica,
 	}
-	_, err = r.Run(ctx, r.Commands.RestoreSubscription(topic.Name, known, bson.NewDateTimeFromTime(r.Host.Now())))
+	_, err = r.Run(ctx, r.Commands.RestoreSubscription(topic.Name, known, bson.NewDateTimeFromTime(r.ServerNow())))
 	if err != nil && !store.IsDuplicateKey(err) {
 		return err
 	}
