@@ -51,7 +51,10 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 		r.Changed = 1
 		return r, nil
 	}
-	reply, err := c.write(ctx, c.skipAttempt(d.last(), request))
+	reply, err := c.write(ctx, c.skipAttempt(d, request))
+	if store.IsDuplicateKey(err) { // it has just become the head of its key
+		return c.Skip(ctx, ref, request)
+	}
 	if err != nil {
 		return r, err
 	}
@@ -78,7 +81,7 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 func (c *Client) resolveOnceDiscovered(ctx context.Context, ref Ref) (storedDelivery, subscription, error) {
 	for waited, pause := time.Duration(0), 5*time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
 		d, s, err := c.resolve(ctx, ref, 1)
-		if !errors.Is(err, ErrNotFound) && (err != nil || d.Status != statusPending || len(d.Attempts) > 0) {
+		if !errors.Is(err, ErrNotFound) && (err != nil || d.Status != statusPending || len(d.Attempts) > 0 || d.waitsInKey()) {
 			return d, s, err
 		}
 		limit, limitErr := c.timeToDiscover(ctx, ref)
@@ -112,6 +115,11 @@ func (c *Client) timeToDiscover(ctx context.Context, ref Ref) (limit time.Durati
 	return limit, err
 }
 
+// waitsInKey reports whether the delivery has no attempt because it has yet to be its key's head.
+func (d storedDelivery) waitsInKey() bool {
+	return d.key().Ordered && d.Status == statusPending && len(d.Attempts) == 0 && d.RetriedAfter == 0
+}
+
 func (d storedDelivery) skipped() bool {
 	return d.last().state(d.Now) == Skipped && d.last().Number > d.RetriedAfter
 }
@@ -124,31 +132,40 @@ func (d storedDelivery) checkSkip(ref Ref) error {
 		return refused("the latest attempt is %d, not %d", now.Attempt, ref.Attempt)
 	case now.State == Running:
 		return refused("attempt %d is running; pause the topic, and skip when it has ended", now.Attempt)
-	case now.State == Abandoned || now.State == Pending:
+	case now.State == Abandoned || now.State == Pending && !d.waitsInKey():
 		return refused("a replica must recover the delivery first; pause the topic, and keep one running")
 	}
 	return nil
 }
 
-// skipAttempt commits a skip. Replicas treat the result as a permanent failure.
-func (c *Client) skipAttempt(attempt storedAttempt, request Request) store.Command {
+// skipAttempt commits a skip. Replicas treat the result as a permanent failure. A delivery that waits
+// in its key gets its first attempt already ended, so the unique index decides a race with a replica.
+func (c *Client) skipAttempt(d storedDelivery, request Request) store.Command {
 	failure := bson.D{
 		is("code", CodeSkipped), is("name", "Skipped"), is("permanent", true),
 		is("message", "skipped by "+request.By+": "+request.Reason),
 	}
-	return store.Command{
+	skip := store.Command{
 		Point: protocol.SkipAttempt, Kind: store.FindAndModify, Collection: c.history,
-		Filter: attempt.unclaimed(),
+		Filter: d.last().unclaimed(),
 		Pipeline: []bson.D{doc("$set", bson.D{
 			is("status", statusError), is("endedAt", "$$NOW"), is("error", doc("$literal", failure)),
 			request.record("skip"),
 		})},
 	}
+	if d.waitsInKey() {
+		skip.Upsert, skip.Filter = true, bson.D{
+			is("_id", c.host.NewID()), is("deliveryId", d.ID), is("eventId", d.EventID), is("consumerGroup", d.Group),
+			is("topic", d.Topic), is("attempt", int32(1)), is(lifecycle.OrderingKey, *d.OrderingKey),
+		}
+		skip.Pipeline = append(skip.Pipeline, doc("$set", bson.D{is("createdAt", "$$NOW"), is("nextAttemptAt", "$$NOW")}))
+	}
+	return skip
 }
 
 // skipDelivery ends the delivery as reconciliation would.
 func (c *Client) skipDelivery(d storedDelivery, attempt bson.D) store.Command {
-	number, ended := int64(d.last().Number), document.Get(attempt, "endedAt")
+	number, ended := int64(max(d.last().Number, 1)), document.Get(attempt, "endedAt")
 	return store.Command{
 		Point: protocol.SkipDelivery, Kind: store.Update, Collection: c.deliveries,
 		Filter: bson.D{is("_id", d.ID), is("status", statusPending), lifecycle.NotRetriedSince(number)},
