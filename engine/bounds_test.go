@@ -62,10 +62,8 @@ func TestSubscribeOptionsOutOfBoundsAreRejected(t *testing.T) {
 		"SubscribeOptions.MaxConcurrency":  {{MaxConcurrency: -1}, {MaxConcurrency: 10_001}},
 		"SubscribeOptions.Version":         {{Version: -1}, {Version: 1_000_000_001}},
 		"SubscribeOptions.RetryMultiplier": {{RetryMultiplier: -1}, {RetryMultiplier: math.Inf(1), MaxRetries: engine.NoRetries}},
-		"SubscribeOptions.RetryDelay and RetryMultiplier": {
-			{MaxRetries: 1, RetryDelay: century + time.Second}, {MaxRetries: 2, RetryDelay: century/2 + time.Second},
-			{MaxRetries: 1000, RetryDelay: 1, RetryMultiplier: 10},
-		},
+		"SubscribeOptions.RetryDelay":      {{RetryDelay: -2}, {RetryDelay: century + 1}},
+		"SubscribeOptions.MaxRetryDelay":   {{MaxRetryDelay: time.Second - 1}, {MaxRetryDelay: century + 1}},
 	} {
 		for _, options := range all {
 			inside(t, func(ctx context.Context, p *sim.Process) {
@@ -149,7 +147,7 @@ func TestSubscriptionsAtTheirBoundsAreAllowed(t *testing.T) {
 	century := 100 * 365 * 24 * time.Hour
 	for _, options := range []engine.SubscribeOptions{
 		{MaxRetries: engine.NoRetries, RetryDelay: engine.NoDelay, MaxConcurrency: 1, Unordered: true},
-		{MaxRetries: engine.NoRetries, RetryDelay: 200 * 365 * 24 * time.Hour}, // never waited for
+		{MaxRetries: 1000, RetryDelay: time.Second, RetryMultiplier: 10}, // the default cap applies
 		{MaxRetries: 1_000_000, RetryDelay: engine.NoDelay},
 		{MaxRetries: 1, RetryDelay: century},
 		{MaxRetries: 2, RetryDelay: century / 2},

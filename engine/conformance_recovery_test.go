@@ -117,6 +117,7 @@ func TestConformanceRecovery(t *testing.T) {
 	conform(t, "events expire by their retention, or never", func(s *fixture) {
 		options := s.settings("a")
 		options.EventRetention = 100 * time.Millisecond
+		options.ExpireUnfinished = true // the topic has no group
 		expiring, keeping := s.engine(options), s.engine(s.settings("b"))
 		gone, kept := s.publish(expiring, "gone")[0], s.publish(keeping, "kept")[0]
 		s.until("the first to expire", func() bool {

@@ -68,7 +68,7 @@ func TestHealthNamesAnOrderedTopicThatAnOutageBlocks(t *testing.T) {
 	})
 }
 
-func TestTheFirstGroupGetsWhatNoGroupHasHad(t *testing.T) {
+func TestTheGroupsOfTheFirstDeployGetWhatNoGroupHasHad(t *testing.T) {
 	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 		publisher := s.engine(quietly("shop"))
 		join := func(group string) (*engine.Engine, *calls) {
@@ -88,10 +88,14 @@ func TestTheFirstGroupGetsWhatNoGroupHasHad(t *testing.T) {
 		first, firstSaw := join("billing")
 		second, secondSaw := join("shipping")
 		s.want("the first group", firstSaw.list(), "early1")
-		s.want("a further group", secondSaw.list(), "")
+		s.want("a further group of that deploy", secondSaw.list(), "early1")
+		s.wait(protocol.DeployWindow)
+		third, thirdSaw := join("mail")
+		s.want("a group of a later deploy", thirdSaw.list(), "")
 
 		remove("billing", first)
 		remove("shipping", second)
+		remove("mail", third)
 		s.wait(time.Minute)
 		s.publish(publisher, "orphan")
 		_, nextSaw := join("invoicing")
@@ -134,12 +138,13 @@ func TestAFailureHoldsItsEventUntilItIsDismissed(t *testing.T) {
 		s.done(s.operator().Dismiss(s.ctx, operate.Ref{EventID: ids[1]}, onCall))
 		s.want("after one is dismissed", left(), "2 2 2")
 		s.done(s.operator().DismissAll(s.ctx, operate.Filter{Scope: billing}, onCall))
+		s.wait(10 * time.Minute) // the next review of a held event can be half of its age away
 		s.want("after all are dismissed", left(), "0 0 0")
 		s.want("held", s.statusOf("billing").HeldAge, 0)
 	})
 }
 
-func TestWhatIsFinishedExpiresOnAStandaloneAndWithoutAGroup(t *testing.T) {
+func TestOnlyWhatIsFinishedExpiresOnAStandalone(t *testing.T) {
 	runInVirtualTime(t, sim.Config{Standalone: true}, func(s *fixture) {
 		options := quietly("billing")
 		options.EventRetention, options.HistoryRetention = time.Minute, time.Minute
@@ -151,7 +156,9 @@ func TestWhatIsFinishedExpiresOnAStandaloneAndWithoutAGroup(t *testing.T) {
 		}
 		s.wait(20 * time.Minute)
 		s.want("calls", seen.list(), "a1")
-		s.want("documents", s.count("events", nil)+s.count("deliveries", nil)+s.count("history", nil), 0)
+		s.want("history", s.count("deliveries", nil)+s.count("history", nil), 0)
+		s.want("events", s.count("events", nil), 1)
+		s.want("events without a group", s.count("events", bson.D{{Key: "topic", Value: orders.Name()}}), 1)
 	})
 }
 

@@ -69,7 +69,7 @@ var collections = []string{"events", "subscriptions", "deliveries", "history"}
 // name.
 func describeDocuments(w *sim.World, indexes map[string][]bson.D) string {
 	var b strings.Builder
-	for _, collection := range collections {
+	for _, collection := range slices.Concat(collections, []string{"coordination"}) {
 		documents, fields := w.Model().Documents(sim.Database, "orionjs.pulse."+collection), map[string]int{}
 		for _, document := range documents {
 			for _, field := range document {

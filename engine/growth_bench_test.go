@@ -27,8 +27,8 @@ func BenchmarkGrowthWithTheBacklog(b *testing.B) {
 			for b.Loop() {
 				examined := handleSome(b, model, 500, true)
 				for _, point := range []store.Point{
-					protocol.AttemptClaim, protocol.Reap, protocol.ReconcileScan, protocol.DiscoveryScan,
-					protocol.ReconcileUndated,
+					protocol.AttemptClaim, protocol.ReapScan, protocol.ReconcileScan, protocol.DiscoveryScan,
+					protocol.RetentionScan,
 				} {
 					b.ReportMetric(examined.mean(point), "examined/"+string(point))
 				}
@@ -60,7 +60,7 @@ func wantBoundedReads(t *testing.T, unordered bool) {
 			t.Errorf("%s: %d commands, and each examined %.0f keys and documents", point, query[0], mean)
 		}
 	}
-	for _, point := range []store.Point{protocol.AttemptRelease, protocol.Reap, protocol.SubscriptionLatest} {
+	for _, point := range []store.Point{protocol.AttemptRelease, protocol.ReapScan, protocol.SubscriptionLatest} {
 		if examined.counts[point][0] == 0 {
 			t.Errorf("no command for %s", point)
 		}
@@ -212,6 +212,8 @@ func (e *explainStore) examine(command store.Command) error {
 	switch {
 	case command.Kind == store.Find || command.Kind == store.FindAndModify:
 	case command.Kind == store.Update && len(command.Statements) == 0:
+	case command.Kind == store.Aggregate && command.Pipeline[len(command.Pipeline)-1][0].Key == "$count":
+		return nil // a new group counts the events that it omits, once and up to a limit
 	case command.Kind == store.Aggregate:
 		query = store.Command{Kind: store.Find, Collection: command.Collection}
 		for _, stage := range command.Pipeline {

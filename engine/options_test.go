@@ -73,13 +73,13 @@ func wantConfigurationError(t *testing.T, err error, field string) {
 
 func TestInvalidSubscribeOptionsNameTheFieldAndAllowedValues(t *testing.T) {
 	for field, options := range map[string]engine.SubscribeOptions{
-		"SubscribeOptions.OffsetReset":                    {OffsetReset: "middle"},
-		"SubscribeOptions.Delivery":                       {Delivery: "exactly-once"},
-		"SubscribeOptions.MaxRetries":                     {MaxRetries: -2},
-		"SubscribeOptions.RetryDelay":                     {RetryDelay: -2},
-		"SubscribeOptions.RetryMultiplier":                {RetryMultiplier: math.NaN()},
-		"SubscribeOptions.MaxConcurrency":                 {MaxConcurrency: -1},
-		"SubscribeOptions.RetryDelay and RetryMultiplier": {MaxRetries: 1000, RetryMultiplier: 10},
+		"SubscribeOptions.OffsetReset":     {OffsetReset: "middle"},
+		"SubscribeOptions.Delivery":        {Delivery: "exactly-once"},
+		"SubscribeOptions.MaxRetries":      {MaxRetries: -2},
+		"SubscribeOptions.RetryDelay":      {RetryDelay: -2},
+		"SubscribeOptions.RetryMultiplier": {RetryMultiplier: math.NaN()},
+		"SubscribeOptions.MaxConcurrency":  {MaxConcurrency: -1},
+		"SubscribeOptions.OrderByKey":      {OrderByKey: true, Unordered: true},
 	} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})

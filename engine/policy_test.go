@@ -220,11 +220,11 @@ func TestConflictingAndImmutablePolicyChangesAreRejected(t *testing.T) {
 		"another number of retries": {engine.SubscribeOptions{MaxRetries: 2}, "use a higher SubscribeOptions.Version"},
 		"another order": {
 			engine.SubscribeOptions{Unordered: true, Version: 7},
-			"ordered and delivery can only change with another consumer group",
+			"the order and delivery can only change with another consumer group",
 		},
 		"another delivery": {
 			engine.SubscribeOptions{Delivery: engine.AtMostOnce, Version: 7},
-			"ordered and delivery can only change with another consumer group",
+			"the order and delivery can only change with another consumer group",
 		},
 		"a version below zero": {engine.SubscribeOptions{Version: -1}, "it must be 0 to 1000000000"},
 	} {
@@ -278,8 +278,8 @@ func TestSwitchToKeepForeverStopsPendingExpiries(t *testing.T) {
 	}
 	for _, event := range w.Run().Events {
 		if event.Kind == journal.Issued && event.Time > 5*time.Minute &&
-			event.Data.(*journal.Command).Point == string(protocol.ReconcileUndated) {
-			t.Errorf("at %v a process scans for deliveries without an expiry", event.Time)
+			event.Data.(*journal.Command).Point == string(protocol.RetentionScan) {
+			t.Errorf("at %v a process scans for history to delete", event.Time)
 		}
 	}
 	for collection, want := range map[string]int{"deliveries": 1, "history": 2} {

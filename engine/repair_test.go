@@ -77,7 +77,7 @@ func closeLeftovers(t *testing.T, options engine.SubscribeOptions) {
 	pending := bson.D{{Key: "status", Value: "pending"}}
 	locked := bson.D{{Key: "lockToken", Value: "dead worker"}, {Key: "startedAt", Value: past}, {Key: "lockedUntil", Value: past}}
 	lost := faults.Fault{
-		Kind: faults.LoseCall, Process: "process", Point: string(protocol.RetentionAttempts), Position: faults.Before,
+		Kind: faults.LoseCall, Process: "process", Point: string(protocol.LeftoverEnd), Position: faults.Before,
 		Occurrence: 1,
 	}
 	w, err := sim.New(sim.Config{Limit: 20 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{lost}}})
@@ -101,6 +101,7 @@ func closeLeftovers(t *testing.T, options engine.SubscribeOptions) {
 			{"open", pending, locked}, // makes the process scan for expired leases
 		} {
 			d, a := oldDelivery(one.name, one.delivery, one.lock)
+			d[5].Value = recently // updatedAt, from which the retention counts
 			if err := insert(ctx, p, "deliveries", d); err != nil {
 				return err
 			}
@@ -125,9 +126,7 @@ func closeLeftovers(t *testing.T, options engine.SubscribeOptions) {
 	for _, name := range []string{"queued", "locked"} {
 		attempt := stored(w, "history", "a-"+name)
 		failure, _ := document.Get(attempt, "error").(bson.D)
-		switch code := document.Text(failure, "code"); code {
-		case engine.CodeAlreadyTerminal, engine.CodeWorkerLost:
-		default:
+		if code := document.Text(failure, "code"); code != engine.CodeAlreadyTerminal {
 			t.Errorf("the attempt of %s has code %q: %v", name, code, attempt)
 		}
 		if status := document.Text(attempt, "status"); status != "error" {
@@ -153,34 +152,34 @@ func closeLeftovers(t *testing.T, options engine.SubscribeOptions) {
 	}
 }
 
-// The attempts have no delivery, so the scan for deliveries without an expiry cannot find them.
-func TestLeftoverGetsAnExpiryDespiteLostRequests(t *testing.T) {
+// The attempts have no delivery, so the collector cannot find them.
+func TestLeftoverGetsAnExpiryDespiteACrashAfterItsEnd(t *testing.T) {
 	past := bson.NewDateTimeFromTime(time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC))
 	for name, lock := range map[string]bson.D{
 		"queued": nil,
 		"locked": {{Key: "lockToken", Value: "dead worker"}, {Key: "startedAt", Value: past}, {Key: "lockedUntil", Value: past}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var lost []faults.Fault
-			for occurrence := 1; occurrence <= 2; occurrence++ {
-				lost = append(lost, faults.Fault{
-					Kind: faults.LoseCall, Process: "process", Point: string(protocol.RetentionAttempts),
-					Position: faults.Before, Occurrence: occurrence,
-				})
+			crash := faults.Fault{
+				Kind: faults.Crash, Process: "process", Point: string(protocol.LeftoverEnd),
+				Position: faults.After, Occurrence: 1, Span: time.Second,
 			}
-			w, err := sim.New(sim.Config{Limit: 20 * time.Minute, Plan: faults.Plan{Faults: lost}})
+			w, err := sim.New(sim.Config{Limit: 20 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{crash}}})
 			if err != nil {
 				t.Fatal(err)
 			}
 			w.Add("process", func(ctx context.Context, p *sim.Process) error {
 				_, err := consume(ctx, p, engine.SubscribeOptions{})
-				if err != nil {
+				if err != nil || p.Incarnation() > 1 {
 					return err
 				}
 				_, attempt := oldDelivery("gone", nil, lock)
 				return insert(ctx, p, "history", attempt)
 			})
 			w.Run()
+			if len(w.Unstruck()) > 0 {
+				t.Error("the process has not crashed")
+			}
 			attempt := stored(w, "history", "a-gone")
 			if ended, dated := document.Get(attempt, "endedAt").(bson.DateTime); !dated ||
 				document.Get(attempt, "expiresAt") != ended+bson.DateTime((7*24*time.Hour).Milliseconds()) {

@@ -3,8 +3,6 @@ package engine_test
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -127,47 +125,4 @@ func TestAnyEngineDeletesTheHistoryOfARetiredGroup(t *testing.T) {
 			}
 		})
 	}
-}
-
-// Group a was retired long ago. Its cursor has passed event 1. Events 2 and 4 are deleted, and it
-// has yet to discover event 3.
-func TestConformanceOfTheReviewOfHistory(t *testing.T) {
-	t.Parallel()
-	conform(t, "retired group", func(s *fixture) {
-		stamp := func(n int) bson.Timestamp { return bson.Timestamp{T: uint32(longAgo.Time().Unix()), I: uint32(n)} }
-		s.insert("subscriptions", bson.D{
-			{Key: "_id", Value: "s"}, {Key: "consumerGroup", Value: "a"}, {Key: "topic", Value: jobs.Name()},
-			{Key: "historyRetentionMs", Value: oneDay.Milliseconds()}, {Key: "createdAt", Value: longAgo},
-			{Key: "cursorSequence", Value: stamp(1)}, {Key: "cursorSequenceEventId", Value: "1"},
-		})
-		s.insert("events", bson.D{{Key: "_id", Value: "3"}, {Key: "topic", Value: jobs.Name()}, {Key: "sequence", Value: stamp(3)}})
-		for _, n := range []int{1, 2, 4} {
-			id := fmt.Sprint(n)
-			s.insert("deliveries", delivery(id, "success", bson.E{Key: "eventSequence", Value: stamp(n)}, bson.E{Key: "endedAt", Value: longAgo}))
-			s.insert("history", bson.D{{Key: "_id", Value: id}, {Key: "deliveryId", Value: "d-" + id}, {Key: "status", Value: "success"}})
-		}
-		left := func(want ...string) func() bool {
-			return func() bool {
-				var events []string
-				for _, stored := range s.find("deliveries", nil) {
-					events = append(events, document.Text(stored, "eventId"))
-				}
-				return slices.Equal(events, want) && s.count("history", nil) == len(want)
-			}
-		}
-		atTwo := bson.D{{Key: "cursorSequence", Value: stamp(2)}, {Key: "cursorSequenceEventId", Value: "2"}}
-
-		s.engine(s.settings("b"))
-		s.until("the first review deletes one", left("2", "4"))
-		s.until("it moves the cursor", func() bool { return s.count("subscriptions", atTwo) == 1 })
-		s.engine(s.settings("c"))
-		s.wait(time.Second)
-		s.want("what is left before the next review is due", left("2", "4")(), true)
-
-		s.update("subscriptions", nil, bson.D{{Key: "$set", Value: bson.D{{Key: "historyReviewAt", Value: longAgo}}}})
-		s.engine(s.settings("d"))
-		s.until("the second review deletes another", left("4"))
-		s.wait(time.Second)
-		s.want("cursors in front of the stored event", s.count("subscriptions", atTwo), 1)
-	})
 }

@@ -23,13 +23,13 @@ func TestRetriesFollowTheHandlersAdviceAndTheCap(t *testing.T) {
 		Position: faults.After, Occurrence: 1, Span: time.Second,
 	}
 	for name, c := range map[string]struct {
-		err    error
-		starts []int // seconds
+		err   error
+		waits [][2]time.Duration // the shortest and longest, in seconds
 	}{
-		"capped":      {declined, []int{0, 10, 30, 55}},
-		"permanent":   {fmt.Errorf("charge: %w", engine.Permanent(declined)), []int{0}},
-		"retry after": {engine.RetryAfter(declined, time.Minute), []int{0, 60, 120, 180}},
-		"outermost":   {engine.Permanent(engine.RetryAfter(declined, 0)), []int{0}},
+		"capped":      {declined, [][2]time.Duration{{10, 13}, {20, 25}, {20, 25}}},
+		"permanent":   {fmt.Errorf("charge: %w", engine.Permanent(declined)), nil},
+		"retry after": {engine.RetryAfter(declined, time.Minute), [][2]time.Duration{{60, 60}, {60, 60}, {60, 60}}},
+		"outermost":   {engine.Permanent(engine.RetryAfter(declined, 0)), nil},
 	} {
 		if !errors.Is(c.err, declined) {
 			t.Errorf("%s: the cause is hidden", name)
@@ -39,7 +39,7 @@ func TestRetriesFollowTheHandlersAdviceAndTheCap(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var starts []int
+			var starts []time.Duration
 			w.Add("worker", func(ctx context.Context, p *sim.Process) error {
 				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 				if err != nil {
@@ -47,7 +47,7 @@ func TestRetriesFollowTheHandlersAdviceAndTheCap(t *testing.T) {
 				}
 				options := engine.SubscribeOptions{Unordered: true, MaxRetries: 3, RetryDelay: 10 * time.Second, MaxRetryDelay: 25 * time.Second}
 				_, err = orders.Subscribe(ctx, eng, options, func(context.Context, engine.Event[int]) error {
-					starts = append(starts, int(w.Now().Seconds()))
+					starts = append(starts, w.Now())
 					return c.err
 				})
 				if err == nil {
@@ -56,10 +56,16 @@ func TestRetriesFollowTheHandlersAdviceAndTheCap(t *testing.T) {
 				return err
 			})
 			w.Run()
-			near := func(got, want int) bool { return want <= got && got <= want+len(plan.Faults) }
+			var waits []time.Duration
+			for i := 1; i < len(starts); i++ {
+				waits = append(waits, starts[i]-starts[i-1])
+			}
+			within := func(got time.Duration, want [2]time.Duration) bool {
+				return want[0]*time.Second <= got && got < (want[1]+1)*time.Second
+			}
 			deliveries := w.Model().Documents(sim.Database, "orionjs.pulse.deliveries")
-			if !slices.EqualFunc(starts, c.starts, near) || document.Text(deliveries[0], "status") != "error" {
-				t.Errorf("%s, %d faults: starts at %v, want %v; %v", name, len(plan.Faults), starts, c.starts, deliveries)
+			if len(starts) == 0 || !slices.EqualFunc(waits, c.waits, within) || document.Text(deliveries[0], "status") != "error" {
+				t.Errorf("%s, %d faults: waits %v, want %d; %v", name, len(plan.Faults), waits, c.waits, deliveries)
 			}
 		}
 	}
@@ -81,7 +87,7 @@ func TestTheCapBelongsToOneVersionOfThePolicy(t *testing.T) {
 		}{
 			{0, time.Millisecond, refused}, {0, -time.Hour, refused},
 			{1, time.Minute, time.Minute}, {1, time.Hour, refused}, {0, 0, time.Minute},
-			{2, 0, 0}, {2, 0, 0},
+			{2, 0, time.Hour}, {2, 0, time.Hour},
 		} {
 			options := engine.SubscribeOptions{Version: c.version, MaxRetries: 3, MaxRetryDelay: c.requested}
 			s, err := orders.Subscribe(ctx, eng, options, func(context.Context, engine.Event[int]) error { return nil })

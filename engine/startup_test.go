@@ -336,7 +336,9 @@ func TestSubscribeReturnsEveryAuthorizationError(t *testing.T) {
 			inside(t, func(ctx context.Context, p *sim.Process) {
 				sent := 0
 				isNth := func(c store.Command) bool {
-					if strings.HasPrefix(string(c.Point), "startup.") || c.Point == protocol.CollectScan {
+					part, _, _ := strings.Cut(string(c.Point), ".")
+					listsAllGroups := c.Point == protocol.SubscriptionGroups && c.Filter == nil
+					if part == "startup" || part == "collect" || part == "retention" || listsAllGroups {
 						return false
 					}
 					sent++

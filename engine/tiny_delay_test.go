@@ -33,7 +33,7 @@ func TestABackoffFromLessThanAMillisecondGrows(t *testing.T) {
 		for i := 1; i < len(starts); i++ {
 			waits = append(waits, starts[i]-starts[i-1])
 		}
-		want := []time.Duration{time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond}
+		want := []time.Duration{time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 400 * time.Millisecond} // the cap less a fifth
 		if !slices.EqualFunc(waits, want, func(wait, least time.Duration) bool { return wait >= least }) {
 			t.Errorf("the retries waited %v, want at least %v", waits, want)
 		}

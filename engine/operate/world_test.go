@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/operate"
@@ -133,11 +135,17 @@ func dateHistory(ctx context.Context, p *sim.Process) error {
 	commands := lifecycle.NewCommands("orionjs.pulse", jobs.Group, 0)
 	for p.Sleep(ctx, time.Second) == nil && p.World().Now() < auditAt {
 		for _, d := range lifecycle.DecodeDeliveries(p.World().Documents(commands.Deliveries)) {
-			if d.Status == lifecycle.Pending || d.ExpiresAt != 0 {
+			if d.Status == lifecycle.Pending || (d.ExpiresAt != 0 && d.ExpiresAt != lifecycle.Never) {
 				continue
 			}
-			date := commands.ExpireLeftover(d, lifecycle.After(d.EndedAt, lifecycle.DefaultRetention))
-			date.Point = "date"
+			date := store.Command{
+				Point: "date", Kind: store.Update, Collection: commands.History, Multi: true,
+				Filter: bson.D{
+					{Key: "deliveryId", Value: d.ID}, {Key: "status", Value: bson.D{{Key: "$ne", Value: lifecycle.Pending}}},
+					lifecycle.NotRetriedSince(d.RetriedAfter + 1),
+				},
+				Update: bson.D{{Key: "$set", Value: bson.D{{Key: "expiresAt", Value: lifecycle.After(d.EndedAt, lifecycle.DefaultRetention)}}}},
+			}
 			_, _ = p.Store().Run(ctx, date)
 			date.Collection, date.Filter[0].Key = commands.Deliveries, "_id"
 			_, _ = p.Store().Run(ctx, date)

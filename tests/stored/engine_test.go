@@ -13,8 +13,10 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
 
@@ -79,30 +81,61 @@ func restore(t *testing.T, uri string, text []byte) *mongo.Database {
 
 func TestTheEngineFinishesTheWorkOfARelease(t *testing.T) {
 	testmongo.Both(t, func(t *testing.T, uri string) {
-		eachRelease(t, "mongodb.json", func(t *testing.T, text []byte) {
-			database := restore(t, uri, text)
-			var mu sync.Mutex
-			eng, handled := openEngine(t, database), map[string][]string{}
-			for _, topic := range topics {
-				subscribe(t, eng, topic, func(_ context.Context, e engine.Event[int]) error {
-					mu.Lock()
-					defer mu.Unlock()
-					handled[topic] = append(handled[topic], fmt.Sprintf("%d#%d", e.Data, e.Attempt))
-					return nil
-				})
-				must(engine.NewTopic[int](topic).Publish(t.Context(), eng, 3))
-			}
-			await(t, database, "deliveries", bson.M{"status": "success"}, int64(3*len(topics)))
-			check(eng.Close(t.Context()))
-			slices.Sort(handled["running-unordered"])
-			for topic, want := range map[string]string{ // event#attempt
-				"done": "3#1", "retrying": "1#2 2#1 3#1", "running": "1#2 2#1 3#1",
-				"running-unordered": "1#2 2#2 3#1", "undiscovered": "1#1 2#1 3#1",
-			} {
-				if got := strings.Join(handled[topic], " "); got != want {
-					t.Errorf("%s: handled %s, want %s", topic, got, want)
-				}
-			}
-		})
+		eachRelease(t, "mongodb.json", func(t *testing.T, text []byte) { finishWork(t, restore(t, uri, text)) })
 	})
+}
+
+// Only an engine of another group runs while the retention of all events ends.
+func TestAnUpgradeKeepsTheWorkOfAGroupThatIsDown(t *testing.T) {
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		for _, release := range []string{"fcde5000", "c88ddb05"} {
+			t.Run(release, func(t *testing.T) {
+				database := restore(t, uri, must(os.ReadFile(filepath.Join("testdata", release, "mongodb.json"))))
+				collect(t, database)
+				await(t, database, "events", bson.M{"expiresAt": bson.M{"$exists": true}}, 0)
+				must(database.Collection("orionjs.pulse.events").UpdateMany(t.Context(), bson.M{},
+					bson.M{"$set": bson.M{"keptUntil": time.Now().Add(-time.Hour)}}))
+				must(database.Collection("orionjs.pulse.subscriptions").UpdateMany(t.Context(), bson.M{},
+					bson.M{"$set": bson.M{"eventRetentionMs": 1}}))
+				collect(t, database)
+				await(t, database, "events", bson.M{"topic": "done"}, 0)
+				finishWork(t, database)
+			})
+		}
+	})
+}
+
+// collect runs one pass of the collector, in an engine without a subscription.
+func collect(t *testing.T, database *mongo.Database) {
+	leases := database.Collection("orionjs.pulse.coordination")
+	must(leases.ReplaceOne(t.Context(), bson.M{"_id": "collector"}, bson.M{}, options.Replace().SetUpsert(true)))
+	eng := must(engine.Open(t.Context(), engine.Options{Store: mongostore.New(database), ConsumerGroup: "shop"}))
+	defer func() { check(eng.Close(context.Background())) }()
+	await(t, database, "coordination", bson.M{"passedAt": bson.M{"$gt": time.Unix(0, 0)}}, 1)
+}
+
+// finishWork runs the recorded group, which must handle what it had left, and nothing else.
+func finishWork(t *testing.T, database *mongo.Database) {
+	var mu sync.Mutex
+	eng, handled := openEngine(t, database), map[string][]string{}
+	for _, topic := range topics {
+		subscribe(t, eng, topic, func(_ context.Context, e engine.Event[int]) error {
+			mu.Lock()
+			defer mu.Unlock()
+			handled[topic] = append(handled[topic], fmt.Sprintf("%d#%d", e.Data, e.Attempt))
+			return nil
+		})
+		must(engine.NewTopic[int](topic).Publish(t.Context(), eng, 3))
+	}
+	await(t, database, "deliveries", bson.M{"status": "success"}, int64(3*len(topics)))
+	check(eng.Close(t.Context()))
+	slices.Sort(handled["running-unordered"])
+	for topic, want := range map[string]string{ // event#attempt
+		"done": "3#1", "retrying": "1#2 2#1 3#1", "running": "1#2 2#1 3#1",
+		"running-unordered": "1#2 2#2 3#1", "undiscovered": "1#1 2#1 3#1",
+	} {
+		if got := strings.Join(handled[topic], " "); got != want {
+			t.Errorf("%s: handled %s, want %s", topic, got, want)
+		}
+	}
 }

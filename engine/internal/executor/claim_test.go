@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 func refusal(code int32) fault {
@@ -74,10 +75,11 @@ func TestALeftoverIsEndedAndExpires(t *testing.T) {
 		with(t, "", unordered, func(r *rig) {
 			r.backlog(r.topic, workers)
 			r.set(r.Commands.Deliveries, id(1))
-			r.inject(protocol.RetentionAttempts, lostReply)
 			_, errs := r.claimTogether(workers)
-			r.fails(errors.Join(errs...), errNetwork, "")
+			r.fails(errors.Join(errs...), nil, "")
 			equal(r, "code", r.attempt(1).ErrorCode, "delivery_missing")
+			expiry := document.Get(r.find(r.Commands.History, id(1)), "expiresAt")
+			equal(r, "expiry", expiry, any(lifecycle.After(r.attempt(1).EndedAt, time.Hour)))
 		})
 	}
 }

@@ -132,7 +132,7 @@ func newRig(t *testing.T, h host.Host) *rig {
 	workers := wakeup.NewWorkers(topics)
 	hints := wakeup.NewPoller(workers)
 	leases, upkeep := &lease.Manager{Process: p, WorkerHints: workers}, maintenance.New(topics, workers, hints)
-	r.Executor = New(topics, leases, upkeep, poller.New(topics, leases, upkeep, hints, nil), hints)
+	r.Executor = New(topics, leases, upkeep, poller.New(topics, leases, upkeep, nil, hints, nil), hints)
 	return r
 }
 
@@ -183,6 +183,7 @@ func (r *rig) subscribe(name string, unordered bool) *subscription.Topic {
 	}
 	r.topics.Topics = append(r.topics.Topics, topic)
 	r.topics.Filter = lifecycle.NewTopics(lifecycle.Map(r.topics.Topics, func(t *subscription.Topic) string { return t.Name }))
+	r.topics.Unkeyed = r.topics.Filter
 	r.direct(r.Commands.CreateSubscription(name, lifecycle.Subscription{ID: name, Policy: topic.Policy}, 0))
 	return topic
 }
@@ -194,7 +195,7 @@ func (r *rig) deliver(topic *subscription.Topic) (lifecycle.Event, lifecycle.Del
 	r.events++
 	now := bson.NewDateTimeFromTime(time.Now())
 	event := lifecycle.Event{ID: id(r.events), Topic: topic.Name, Sequence: bson.Timestamp{T: uint32(now / 1000), I: uint32(r.events)}}
-	delivery := lifecycle.NewDelivery(event.ID, event)
+	delivery := topic.Policy.NewDelivery(event.ID, event)
 	r.direct(store.Command{Kind: store.Insert, Collection: r.Commands.Events, Documents: []bson.D{{{Key: "_id", Value: event.ID}}}})
 	r.direct(r.Commands.InsertDeliveries([]lifecycle.Delivery{delivery}, now, now+1))
 	return event, delivery

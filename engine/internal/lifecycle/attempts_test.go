@@ -136,15 +136,29 @@ func TestWritesOfALeaseHolder(t *testing.T) {
 func TestWritesAfterALeaseHasExpired(t *testing.T) {
 	live := []doc{{"status": "error"}, {"lockedUntil": now + 1}}
 	checkUpdates(t, []update{
-		{name: "reap", command: commands.Reap(topics), target: abandoned,
+		{name: "reap", command: commands.Reap(twoIDs[0]), target: abandoned,
 			changes: failedWith("worker_lost", "WorkerLost", "the worker stopped renewing its lease"),
-			misses:  slices.Concat(live, elsewhere, []doc{released, {"lockedUntil": nil}})},
-		{name: "leftover", command: commands.EndLeftover(twoIDs[0], Delivery{Status: Success}), target: abandoned,
+			misses:  slices.Concat(live, []doc{released, {"_id": "other"}})},
+		{name: "leftover", command: commands.EndLeftover(twoIDs[0], LeftoverFailure(Delivery{Status: Success}, KeepForever)), target: abandoned,
 			changes: failedWith("delivery_already_terminal", "Leftover", "the delivery had ended as success"),
 			misses:  append(live, doc{"_id": "other"})},
-		{name: "orphan", command: commands.EndLeftover(twoIDs[0], Delivery{}), target: abandoned,
-			changes: failedWith("delivery_missing", "Leftover", "the delivery was removed by retention")},
+		{name: "orphan", command: commands.EndLeftover(twoIDs[0], LeftoverFailure(Delivery{}, time.Second)), target: abandoned,
+			changes: failedWith("delivery_missing", "Leftover", "the delivery was removed by retention").with(doc{"expiresAt": now + 1000})},
 	})
+	checkQueries(t, []query{
+		{name: "expired", command: commands.ExpiredAttempts(topics, 1), base: abandoned, hits: []doc{{}},
+			misses: slices.Concat(live, elsewhere, []doc{released, {"lockedUntil": nil}})},
+	})
+}
+
+func TestOnlyAnAttemptWithoutADelayIsRedated(t *testing.T) {
+	checkUpdates(t, []update{{
+		name: "redate", command: commands.Redate("topic", now),
+		target: waiting.with(doc{"createdAt": now + 9, "nextAttemptAt": now + 9}), changes: doc{"nextAttemptAt": now},
+		misses: slices.Concat(elsewhere, []doc{
+			{"status": "error"}, {"lockToken": "token"}, {"snoozes": int64(1)}, {"nextAttemptAt": now + 10}, {"nextAttemptAt": now - 1},
+		}),
+	}})
 }
 
 func TestNewAttempts(t *testing.T) {
@@ -181,11 +195,10 @@ func TestAttemptsAreCreatedPastADuplicate(t *testing.T) {
 func TestExpiryOfAttempts(t *testing.T) {
 	done := running.with(ended)
 	finished := []Delivery{{ID: "d", RetriedAfter: 1}, {ID: "d2", RetriedAfter: 1}}
-	open := []doc{{"deliveryId": "other"}, {"status": "pending"}, {"retriedAfter": int64(2)}}
+	open := []doc{{"deliveryId": "other"}, {"retriedAfter": int64(2)}}
 	checkDeletion(t, commands.DeleteAttempts(finished), done,
-		[]doc{{}, {"_id": "b", "status": "error", "retriedAfter": int64(1)}, {"_id": "c", "deliveryId": "d2"}}, open)
+		[]doc{{}, {"_id": "b", "status": "error", "retriedAfter": int64(1)}, {"_id": "c", "deliveryId": "d2", "status": "pending"}}, open)
 	checkUpdates(t, []update{
-		{name: "leftover", command: commands.ExpireLeftover(finished[0], now), target: done, changes: doc{"expiresAt": now}, misses: open},
 		{name: "keep", command: Retry{Delivery: "d", After: 2}.KeepAttempts(commands.History), target: done.with(doc{"expiresAt": now}),
 			changes: doc{"expiresAt": nil, "retriedAfter": int64(2)}, also: []doc{{"_id": "b", "attempt": int64(2)}},
 			misses: []doc{{"deliveryId": "other"}, {"attempt": int64(3)}, {"retriedAfter": int64(2)}}},

@@ -8,10 +8,34 @@ import (
 )
 
 func TestOnlyAnEventThatIsUnchangedSinceItWasReadIsDeleted(t *testing.T) {
-	restamped, other := stamped.with(doc{"_id": "f", "sequence": stamp(6)}), stamped.with(doc{"_id": "other"})
-	db := newDatabase(t).insert(commands.Events, stamped, restamped, other, legacy.with(doc{"_id": "g"}))
-	db.run(commands.DeleteEvents([]Event{{ID: "e", Sequence: stamp(5)}, {ID: "f", Sequence: stamp(4)}, {ID: "g"}}))
-	db.holds(commands.Events, restamped, other)
+	read := []Event{{ID: "e", Sequence: stamp(5)}, {ID: "f", Sequence: stamp(4)}, {ID: "g"}}
+	checkDeletion(t, commands.DeleteEvents(read, now), stamped.with(doc{"keptUntil": now}),
+		[]doc{{}, {"_id": "g", "sequence": nil}},
+		[]doc{{"_id": "other"}, {"sequence": stamp(6)}, {"keptUntil": now + 1}, {"keptUntil": nil}, {"unsettled": true}})
+}
+
+func TestHistoryGoesOnlyIfNothingCanCreateItAgain(t *testing.T) {
+	const hour = 3600
+	s := Subscription{Policy: Policy{Retention: 1000 * hour}, Cursor: Position{Sequence: stamp(9 * hour)}}
+	replaced := s
+	replaced.Successor = Successor{Group: "new"}
+	for name, c := range map[string]struct {
+		group Subscription
+		first uint32
+		event *Event
+		want  bool
+	}{
+		"passed":                      {s, hour, &Event{Sequence: stamp(hour)}, true},
+		"its event is deleted":        {replaced, hour, nil, true},
+		"restamped":                   {s, hour, &Event{Sequence: stamp(9*hour + 2)}, false},
+		"marked":                      {s, hour, &Event{Sequence: stamp(hour), Marked: true}, false},
+		"after a successor's cursor":  {replaced, hour, &Event{Sequence: stamp(hour)}, false},
+		"within the fast path's time": {s, 10 * hour, nil, false},
+	} {
+		if got := c.group.MayForget(Delivery{OrderKey: stamp(c.first)}, c.event, 10*hour*1000); got != c.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
 }
 
 func TestWhichGroupsHoldAnEvent(t *testing.T) {
@@ -34,7 +58,7 @@ func TestWhichGroupsHoldAnEvent(t *testing.T) {
 		"expired or omitted":    {group: passed},
 		"on the skip list":      {group: edited(behind, func(s *Subscription) { s.Skipped = []Position{event.Position()} })},
 		"being removed":         {group: edited(behind, func(s *Subscription) { s.Removing = true })},
-		"of another topic":      {group: edited(behind, func(s *Subscription) { s.Topic = "other" })},
+		"with ExpireUnfinished": {group: edited(behind, func(s *Subscription) { s.Replica.ExpireUnfinished = true })},
 		"marked":                {group: passed, marked: true, holds: true},
 		"marked, in Pulse":      {group: pulse, marked: true},
 		"pending":               {group: passed, delivery: open, holds: true},
@@ -53,8 +77,9 @@ func TestWhichGroupsHoldAnEvent(t *testing.T) {
 		}
 		events, groups := []Event{event}, []Subscription{c.group}
 		events[0].Marked = c.marked
-		holders := Holders(events, groups, db.run(commands.DeliveriesToAllGroups(events, groups, bson.Timestamp{})).Documents)
-		if holds := slices.Equal(holders["e"], []string{"group"}); holds != c.holds {
+		found := db.run(commands.DeliveriesToAllGroups(events, groups)).Documents
+		holders := ReviewEvents(events, groups, stamp(9), found, now).Holders
+		if holds := slices.Contains(holders, "group"); holds != c.holds {
 			t.Errorf("%s: the holders are %v", name, holders)
 		}
 	}

@@ -14,9 +14,9 @@ var open = doc{
 }
 
 func TestNewDeliveries(t *testing.T) {
-	plain := NewDelivery("d", Event{ID: "e", Topic: "topic", CreatedAt: now - 99, Sequence: stamp(5)})
-	moved := NewDelivery("d", Event{ID: "e", Topic: "topic", CreatedAt: now - 99, First: stamp(5), Sequence: stamp(6), NotBefore: 1})
-	legacy := NewDelivery("d", Event{ID: "e", Topic: "topic", CreatedAt: 5000})
+	plain := Policy{}.NewDelivery("d", Event{ID: "e", Topic: "topic", CreatedAt: now - 99, Sequence: stamp(5)})
+	moved := Policy{}.NewDelivery("d", Event{ID: "e", Topic: "topic", CreatedAt: now - 99, First: stamp(5), Sequence: stamp(6), NotBefore: 1})
+	legacy := Policy{}.NewDelivery("d", Event{ID: "e", Topic: "topic", CreatedAt: 5000})
 	for name, create := range map[string]func([]Delivery, bson.DateTime, bson.DateTime) store.Command{
 		"upsert": commands.UpsertDeliveries, "insert": commands.InsertDeliveries,
 	} {
@@ -45,7 +45,7 @@ func TestNewDeliveries(t *testing.T) {
 }
 
 func TestDeliveriesAreCreatedPastADuplicate(t *testing.T) {
-	first, second := Delivery{ID: "taken", EventID: "x"}, NewDelivery("d", Event{ID: "e", Topic: "topic", CreatedAt: now - 99, Sequence: stamp(5)})
+	first, second := Delivery{ID: "taken", EventID: "x"}, Policy{}.NewDelivery("d", Event{ID: "e", Topic: "topic", CreatedAt: now - 99, Sequence: stamp(5)})
 	for _, c := range []store.Command{
 		commands.UpsertDeliveries([]Delivery{first, second}, now-9, now+1), commands.InsertDeliveries([]Delivery{first, second}, now-9, now+1),
 	} {
@@ -91,19 +91,19 @@ func TestEndsOfDeliveries(t *testing.T) {
 	checkUpdates(t, []update{
 		{name: "succeed", command: commands.SucceedDelivery(last), target: open.with(doc{"retriedAfter": int64(1)}),
 			changes: succeeded, misses: reopened},
-		{name: "fail", command: commands.FailDelivery(last, false), target: open,
-			changes: succeeded.with(doc{"status": "error", "error": last.Error}), misses: reopened},
+		{name: "fail", command: commands.FailDelivery(last), target: open,
+			changes: succeeded.with(doc{"status": "error", "error": last.Error, "expiresAt": Never}), misses: reopened},
 		{name: "succeed in a batch", command: commands.SucceedDeliveries([]Attempt{last, alike}), target: open,
 			changes: succeeded, also: []doc{{"_id": "d2"}}, misses: closed},
 	})
 	checkDeletion(t, commands.DeleteDeliveries([]Delivery{{ID: "d"}, {ID: "d2"}}), open.with(succeeded), []doc{{}, {"_id": "d2"}},
-		[]doc{{"_id": "other"}, {"expiresAt": Never}, {"retriedAfter": int64(1)}})
+		[]doc{{"_id": "other"}, {"retriedAfter": int64(1)}})
 }
 
 func TestQueriesOfDeliveries(t *testing.T) {
 	notPending := append([]doc{{"status": "success"}}, elsewhere...)
-	done := doc{"_id": "d", "consumerGroup": "group", "topic": "topic", "status": "success", "updatedAt": now - 60_000, "now": now}
-	staying := append([]doc{{"expiresAt": now}, {"status": "pending"}, {"_id": "c"}, {"updatedAt": now - 59_999}}, elsewhere...)
+	done := doc{"_id": "d", "consumerGroup": "group", "topic": "topic", "status": "success", "updatedAt": now - 60_000}
+	staying := append([]doc{{"expiresAt": now}, {"expiresAt": Never}, {"status": "pending"}, {"_id": "c"}, {"updatedAt": now - 59_999}}, elsewhere...)
 	otherID := []doc{{"_id": "other"}}
 	checkQueries(t, []query{
 		{name: "heads", command: commands.Heads("", "topic", []string{"busy"}), base: open,
@@ -116,13 +116,12 @@ func TestQueriesOfDeliveries(t *testing.T) {
 		{name: "among", command: commands.PendingAmong([]string{"d"}), base: open, hits: []doc{{}}, misses: append(otherID, notPending[0])},
 		{name: "of events", command: commands.DeliveriesOfEvents([]string{"e"}), base: open, hits: []doc{{}},
 			misses: []doc{{"eventId": "other"}, elsewhere[0]}, fields: []string{"eventId"}},
-		{name: "of reaped", command: commands.DeliveryOfReaped(twoIDs[0]), base: open, hits: []doc{{}}, misses: otherID},
-		{name: "of overdue", command: commands.DeliveriesOfOverdue(twoIDs), base: open, hits: []doc{{}}, misses: otherID},
+		{name: "of attempts", command: commands.DeliveriesOf("", twoIDs, bson.Timestamp{}), base: open, hits: []doc{{}}, misses: otherID},
 		{name: "of Pulse 4.5", command: commands.NewerPulseDeliveries("topic"), base: open.with(doc{"status": "v2-pending"}),
 			hits: []doc{{}, {"_id": "e", "status": "v2-processing"}}, misses: append([]doc{{"status": "pending"}}, elsewhere...)},
-		{name: "past retention", command: commands.PastRetention(topics, now-60_000, []string{"c"}, 2), base: done,
+		{name: "past retention", command: commands.PastRetention(Subscription{Topic: "topic"}, now-60_000, []string{"c"}, 2), base: done,
 			hits: []doc{{"_id": "e", "status": "error", "updatedAt": nil}, {}}, misses: staying,
-			fields: []string{"_id", "topic", "status", "updatedAt", "now"}},
+			fields: []string{"_id", "topic", "status", "updatedAt"}},
 	})
 }
 

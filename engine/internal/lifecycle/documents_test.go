@@ -1,7 +1,9 @@
 package lifecycle
 
 import (
+	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -77,19 +79,25 @@ func TestTruncateKeepsValidUTF8(t *testing.T) {
 	}
 }
 
-func TestBackoffIsExponentialAndBounded(t *testing.T) {
+func TestBackoffIsExponentialJitteredAndCapped(t *testing.T) {
 	for _, c := range []struct {
-		policy  Policy
-		attempt int64
-		want    time.Duration
+		policy            Policy
+		attempt           int64
+		shortest, longest time.Duration
 	}{
-		{Policy{RetryDelay: 1, Multiplier: 1}, 9, time.Millisecond},
-		{Policy{RetryDelay: 1000, Multiplier: 2}, 3, 4 * time.Second},
-		{Policy{RetryDelay: 1, Multiplier: 1e300}, 3, MaxDuration},
-		{Policy{RetryDelay: 0, Multiplier: 1e300}, 3, 0},
+		{Policy{RetryDelay: 1, Multiplier: 1}, 9, time.Millisecond, time.Millisecond},
+		{Policy{RetryDelay: 1000, Multiplier: 2}, 3, 4 * time.Second, 5 * time.Second},
+		{Policy{RetryDelay: 1000, Multiplier: 2, MaxDelay: 10_000}, 9, 8 * time.Second, 10 * time.Second},
+		{Policy{RetryDelay: 1, Multiplier: 1e300}, 3, 48 * time.Minute, time.Hour},
+		{Policy{RetryDelay: 0, Multiplier: 1e300}, 3, 0, 0},
 	} {
-		if got := c.policy.backoff(c.attempt); got != c.want {
-			t.Errorf("%v, after attempt %d: got %v, want %v", c.policy, c.attempt, got, c.want)
+		var waits []time.Duration
+		for n := range 200 {
+			waits = append(waits, c.policy.InForce().backoff(Attempt{ID: fmt.Sprint("attempt-", n), Number: c.attempt}))
+		}
+		shortest, longest := slices.Min(waits), slices.Max(waits)
+		if shortest < c.shortest || longest > c.longest || longest-shortest < (c.longest-c.shortest)/2 {
+			t.Errorf("%+v: the waits are from %v to %v", c, shortest, longest)
 		}
 	}
 }

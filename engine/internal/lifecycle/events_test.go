@@ -51,11 +51,14 @@ func TestUpdatesOfEvents(t *testing.T) {
 	restamped := doc{"sequence": serverStamp, "firstSequence": stamp(5)}
 	changed := []doc{{"_id": "other"}, {"sequence": stamp(6)}}
 	unmarked := append(changed, doc{"unsettled": nil})
+	keep := func(until bson.DateTime) store.Command { return commands.KeepEvents("", []string{"e"}, until) }
 	checkUpdates(t, []update{
-		{name: "protect", command: commands.ProtectEvents([]Event{event}), target: stamped.with(doc{"expiresAt": now + 9}),
+		{name: "protect", command: keep(0), target: stamped.with(doc{"expiresAt": now + 9}),
 			changes: doc{"expiresAt": nil, "keptUntil": now + 9}, misses: []doc{{"_id": "other"}, {"expiresAt": nil}}},
-		{name: "postpone", command: commands.PostponeEvents([]Event{event}, now, time.Second), target: stamped.with(doc{"keptUntil": now}),
-			changes: doc{"keptUntil": now + 1000}, misses: []doc{{"_id": "other"}, {"keptUntil": now + 1}, {"keptUntil": nil}}},
+		{name: "protect after a rollback", command: keep(0), target: stamped.with(doc{"expiresAt": now, "keptUntil": now}),
+			changes: doc{"expiresAt": nil}},
+		{name: "postpone", command: keep(now + 1000), target: stamped.with(doc{"keptUntil": now}),
+			changes: doc{"keptUntil": now + 1000}, misses: []doc{{"_id": "other"}, {"keptUntil": now + 1001}, {"keptUntil": nil}}},
 		{name: "restamp", command: commands.Restamp("e", stamp(5)), target: stamped, changes: restamped, misses: changed},
 		{name: "restamp again", command: commands.Restamp("e", stamp(5)), target: stamped.with(doc{"firstSequence": stamp(4)}),
 			changes: doc{"sequence": serverStamp}},
@@ -123,18 +126,18 @@ func TestQueriesOfEvents(t *testing.T) {
 func TestPollJoinsThreeQueries(t *testing.T) {
 	db := newDatabase(t).insert(commands.Events, stamped)
 	db.insert(commands.Deliveries, open.with(doc{"_id": "c", "eventId": "f"}), open, open.with(doc{"_id": "b", "eventId": "b", "status": "error"}))
-	paused := doc{"_id": "s", "consumerGroup": "group", "topic": "topic", "paused": true}
+	paused := doc{"_id": "s", "consumerGroup": "group", "topic": "topic", "offsetReset": "latest", "paused": true}
 	db.insert(commands.Subscriptions, paused, paused.with(doc{"_id": "t", "paused": false}), paused.with(doc{"_id": "u"}, elsewhere[0]))
 	scan := Scan{Topics: []TopicScan{{Topic: "topic"}}, WithData: true, Limit: 1}
-	pending, events, pausedTopics := scan.DecodePoll(db.run(commands.Poll(PendingPage{Topics: topics, Limit: 1}, scan)).Documents)
+	pending, events, notable := scan.DecodePoll(db.run(commands.Poll(PendingPage{Topics: topics, Limit: 1}, scan)).Documents)
 	if !slices.Equal(DeliveryIDs(pending), []string{"d"}) || len(events) != 1 || !events[0].Whole || events[0].Data != "data" ||
-		!slices.Equal(pausedTopics, []string{"topic"}) {
-		t.Errorf("got %+v, %+v and %v", pending, events, pausedTopics)
+		len(notable) != 1 || notable[0].ID != "s" || !notable[0].Paused {
+		t.Errorf("got %+v, %+v and %v", pending, events, notable)
 	}
 }
 
 func TestPollOfAPausedTopicAlone(t *testing.T) {
-	if _, _, paused := (Scan{}).DecodePoll([]bson.D{{is("topic", "topic"), is("paused", true)}}); len(paused) != 1 {
+	if _, _, paused := (Scan{}).DecodePoll([]bson.D{{is("topic", "topic"), is("offsetReset", "latest"), is("paused", true)}}); len(paused) != 1 {
 		t.Errorf("paused: %v", paused)
 	}
 }

@@ -31,11 +31,15 @@ var (
 func TestNewSubscriptions(t *testing.T) {
 	db := newDatabase(t)
 	db.run(commands.CreateSubscription("topic", Subscription{ID: "s", Policy: policy}, now-9))
-	db.holds(commands.Subscriptions, subscribed)
+	db.holds(commands.Subscriptions, subscribed.with(doc{
+		"eventRetentionMs": int64(0), "replicaRetentionMs": int64(0), "timeoutMs": int64(0), "expireUnfinished": false,
+	}))
 
 	restored := progress
 	restored.Group, restored.Topic = "group", "topic"
 	restored.Policy.MaxDelay = 1
+	restored.CreatedAt = now
+	restored.Replica = ReplicaOptions{EventRetention: 1, HistoryRetention: 2, Timeout: 3, ExpireUnfinished: true}
 	created := restored
 	created.Moved = discovery.Moved{}
 	for _, c := range []struct {
@@ -56,10 +60,8 @@ func TestUpdatesOfSubscriptions(t *testing.T) {
 	replaced := doc{"configVersion": int64(2), "offsetReset": "latest", "updatedAt": now}
 	leased, otherID := subscribed.with(discovering), doc{"_id": "other"}
 	notOurs := []doc{otherID, {"discoveryLockToken": "other"}}
-	scanned := func(ago bson.DateTime) doc {
-		return subscribed.with(doc{"discoveredAt": now - ago, "expiringAt": now, "eventRetentionMs": int64(1000)})
-	}
-	record := commands.RecordScan("s", "token", time.Millisecond, time.Second, true)
+	gap := bson.D{is("from", now-9), is("until", now)}
+	unreported := Subscription{ID: "s", Gap: Gap{From: now - 9, Until: now}}
 	checkUpdates(t, []update{
 		{name: "policy", command: commands.ReplacePolicy(progress, newer), target: subscribed, changes: replaced,
 			misses: []doc{otherID, {"configVersion": int64(3)}, {"configVersion": nil}}},
@@ -71,16 +73,13 @@ func TestUpdatesOfSubscriptions(t *testing.T) {
 			changes: doc{"discoveryLockedUntil": now + 1000}, misses: notOurs},
 		{name: "release", command: commands.ReleaseLease(DiscoveryLease, "s", "token"), target: leased,
 			changes: doc{"discoveryLockOwner": nil, "discoveryLockToken": nil, "discoveryLockedUntil": nil}, misses: notOurs},
-		{name: "review", command: commands.TakeReview("s"), target: subscribed,
-			changes: doc{"historyReviewAt": now + 3_600_000}, misses: []doc{otherID, {"historyReviewAt": now + 1}}},
-		{name: "first scan", command: record, target: subscribed, misses: []doc{otherID},
-			changes: doc{"discoveredAt": now - 1, "expiringAt": now, "eventRetentionMs": int64(1000)}},
-		{name: "a long gap without a TTL", command: commands.RecordScan("s", "token", time.Millisecond, time.Second, false),
-			target: scanned(5000).with(doc{"expiringAt": now - 6000}), changes: doc{"discoveredAt": now - 1}},
-		{name: "scan in time", command: record, target: scanned(1000).with(doc{"undiscovered": "kept"}), changes: doc{"discoveredAt": now - 1}},
-		{name: "scan after a gap", command: record, target: scanned(1001), changes: doc{
-			"discoveredAt": now - 1, "undiscovered": bson.D{is("from", now-1001), is("until", now-1000), is("foundBy", "token")},
-		}},
+		{name: "gap", command: commands.RecordGap(progress, unreported.Gap), target: subscribed,
+			changes: doc{"undiscovered": gap}, misses: []doc{otherID}},
+		{name: "second gap", command: commands.RecordGap(unreported, Gap{From: now + 1, Until: now + 2}), target: subscribed,
+			changes: doc{"undiscovered": bson.D{is("from", now-9), is("until", now+2)}}},
+		{name: "reported gap", command: commands.MarkGapReported(unreported, "token"), target: subscribed.with(doc{"undiscovered": gap}),
+			changes: doc{"undiscovered": append(gap, is("foundBy", "token"))},
+			misses:  []doc{otherID, {"undiscovered": bson.D{is("from", now-9), is("until", now+2)}}}},
 	})
 	checkQueries(t, []query{
 		{name: "find", command: commands.FindSubscription("topic"), base: subscribed, hits: []doc{{}}, misses: elsewhere},
@@ -115,10 +114,14 @@ func TestCursorMoves(t *testing.T) {
 
 func TestRetireFixesTheSuccessorsStart(t *testing.T) {
 	for revision, stored := range map[int64]doc{0: subscribed, 3: subscribed.with(doc{"pauseRevision": int64(3), "actions": bson.A{"earlier"}})} {
+		stored = stored.with(doc{
+			"cursorSequence": stamp(5), "cursorSequenceEventId": "e", "cursorCreatedAt": bson.DateTime(6), "cursorEventId": "l",
+			"skipped": skippedField(progress.Skipped)[0].Value,
+		})
 		old := progress
 		old.PauseRevision = revision
 		db := newDatabase(t).insert(commands.Subscriptions, stored.with(doc{"_id": "other"}), stored)
-		reply := db.run(commands.Retire(old, "$new"))
+		reply := db.run(commands.Retire(Subscription{ID: "s", PauseRevision: revision}, "$new")) // read before the cursors moved
 		got, want := DecodeSubscription(reply.Document), Successor{"$new", old.Cursor, old.LegacyCursor, old.Skipped}
 		if got.ID != "s" || !got.Paused || got.PauseRevision != revision+1 || !reflect.DeepEqual(got.Successor, want) {
 			t.Errorf("got %+v", got)

@@ -14,6 +14,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
@@ -23,6 +24,8 @@ func sample(t reflect.Type, name string) reflect.Value {
 	switch {
 	case t == reflect.TypeFor[*TopicLease]():
 		v.Set(reflect.ValueOf(OrderingLease))
+	case t == reflect.TypeFor[store.Point]():
+		v.Set(reflect.ValueOf(protocol.EventKeep))
 	case t == reflect.TypeFor[Topics]():
 		v.Set(reflect.ValueOf(NewTopics([]string{"topic"})))
 	case t.Kind() == reflect.Struct:
@@ -116,7 +119,7 @@ var (
 func TestAllClaimsShareOnePrecondition(t *testing.T) {
 	var claims []string
 	for _, w := range writes() {
-		if w.changes("$set", "lockToken") == nil {
+		if w.collection != "p.history" || w.changes("$set", "lockToken") == nil {
 			continue
 		}
 		claims = append(claims, w.transition)
@@ -142,11 +145,15 @@ func TestLeasedAttemptChangesOnlyByItsHolderOrAfterExpiry(t *testing.T) {
 			continue
 		}
 		checked = append(checked, w.transition)
-		if !w.requires(pending, ownToken) && !(ends && w.requires(pending, leaseOver)) {
+		redates := !ends && !renews && w.requires(pending, unleased)
+		if !redates && !w.requires(pending, ownToken) && !(ends && w.requires(pending, leaseOver)) {
 			t.Errorf("%s changes attempts that match %v", w.transition, w.Filter)
 		}
 	}
-	want := []string{"EndLeftover", "Fail", "HandOff", "Heartbeat", "Reap", "Release", "ReleaseBatch", "Snooze", "Succeed", "SucceedBatch"}
+	want := []string{
+		"EndLeftover", "Fail", "GiveWay", "HandOff", "Heartbeat", "Reap", "Redate", "Release", "ReleaseBatch",
+		"Snooze", "Succeed", "SucceedBatch",
+	}
 	if !slices.Equal(checked, want) {
 		t.Errorf("checked %v, want %v", checked, want)
 	}

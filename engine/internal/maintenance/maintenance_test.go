@@ -2,17 +2,12 @@ package maintenance
 
 import (
 	"fmt"
-	"reflect"
 	"testing"
-
-	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/internal/process/processtest"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
-	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 // newMaintenance returns a Maintenance with one unordered topic, whose history expires.
@@ -68,63 +63,5 @@ func TestWorkerGetsOneFullScanToEndItsDelivery(t *testing.T) {
 	}
 	if held := len(m.round.graceOver) + len(m.round.inGrace); held != 6 {
 		t.Errorf("%d deliveries are remembered, want those of the last two rounds", held)
-	}
-}
-
-func TestRetentionDeletesOnlyWhatNothingCanCreateAgain(t *testing.T) {
-	const hour = 3600
-	ended := func(id, status string, stamp, end uint32) bson.D {
-		return bson.D{
-			{Key: "_id", Value: id}, {Key: "eventId", Value: id}, {Key: "topic", Value: "orders"}, {Key: "status", Value: status},
-			{Key: "eventSequence", Value: bson.Timestamp{T: stamp}}, {Key: "endedAt", Value: bson.DateTime(end) * 1000},
-			{Key: "now", Value: bson.DateTime(10*hour) * 1000},
-		}
-	}
-	page := []bson.D{
-		ended("over", lifecycle.Success, hour, hour),
-		ended("after the cursor", lifecycle.Success, 9*hour+1, hour),
-		ended("restamped", lifecycle.Success, hour, hour),
-		ended("marked", lifecycle.Success, hour, hour),
-		ended("failed", lifecycle.Error, hour, hour),
-		ended("within its retention by cluster time", lifecycle.Success, hour, 8*hour+1),
-		ended("within the audit's reach", lifecycle.Success, 8*hour+1801, hour),
-	}
-	var deleted []store.Command
-	m, topic := newMaintenance(process.Config{Store: processtest.Store(func(c store.Command) (store.Reply, error) {
-		if c.Kind == store.Delete {
-			deleted = append(deleted, c)
-		}
-		if c.Point == protocol.RetentionEvents {
-			return store.Reply{Documents: []bson.D{
-				{{Key: "_id", Value: "restamped"}, {Key: "sequence", Value: bson.Timestamp{T: 9*hour + 2}}},
-				{{Key: "_id", Value: "marked"}, {Key: "sequence", Value: bson.Timestamp{T: hour}}, {Key: "unsettled", Value: true}},
-			}}, nil
-		}
-		return store.Reply{Documents: page, Time: bson.Timestamp{T: 9 * hour}}, nil
-	})})
-	topic.Policy.Retention, topic.Stamped.Cursor.Sequence.T = hour*1000, 9*hour
-	over := []lifecycle.Delivery{{ID: "over"}}
-	err := m.Retention.round(m.topics.Topics)
-	if want := []store.Command{m.Commands.DeleteAttempts(over), m.Commands.DeleteDeliveries(over)}; err != nil || !reflect.DeepEqual(deleted, want) {
-		t.Errorf("sent %v, want %v; %v", deleted, want, err)
-	}
-	for _, backlog := range []bool{true, false} {
-		topic.Stamped.Backlog = backlog
-		m.Retention.leadCursorPast(m.Retention.unpassed)
-		if leads := topic.Stamped.Owned && len(topic.Stamped.Seen) == 2; leads == backlog {
-			t.Errorf("with a backlog: %v, the cursor is led past the event: %v", backlog, leads)
-		}
-	}
-}
-
-func TestTheExpiryOfALeftoverIsWrittenAgainAfterAnError(t *testing.T) {
-	m, topic := newMaintenance(process.Config{Store: processtest.Store(processtest.Unreachable)})
-	for range maxUndated + 1 {
-		_ = m.Retention.ExpireLeftover(t.Context(), lifecycle.Attempt{DeliveryID: "d", Topic: topic.Name}, lifecycle.Delivery{})
-	}
-	sent := 0
-	m.Store = processtest.Store(func(store.Command) (store.Reply, error) { sent++; return store.Reply{}, nil })
-	if err := m.Retention.round(nil); err != nil || sent != maxUndated || len(m.Retention.undated) > 0 {
-		t.Errorf("sent %d, want %d, and %d are left; %v", sent, maxUndated, len(m.Retention.undated), err)
 	}
 }

@@ -25,7 +25,7 @@ func newPoller(config process.Config) *Poller {
 	topics := &subscription.Registry{Process: p, Topics: []*subscription.Topic{{Subscribed: true}}}
 	workers := wakeup.NewWorkers(topics)
 	hints := wakeup.NewPoller(workers)
-	return New(topics, &lease.Manager{Process: p, WorkerHints: workers}, maintenance.New(topics, workers, hints), hints, nil)
+	return New(topics, &lease.Manager{Process: p, WorkerHints: workers}, maintenance.New(topics, workers, hints), nil, hints, nil)
 }
 
 // A failed full pass must schedule its own rescan, since the next poll is an interval away.
