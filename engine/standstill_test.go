@@ -1,0 +1,256 @@
+package engine_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/sim"
+)
+
+// Topics that stand still: what keeps them moving, and how Health and status name the cause.
+
+func withPlan(t *testing.T, text string) sim.Config {
+	t.Helper()
+	plan, err := faults.Parse(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return sim.Config{Plan: plan}
+}
+
+// clockSetBack makes the database's clock an hour fast from second 10 to second 12.
+const clockSetBack = "router-clock point=time.10s span=1h\nrouter-clock point=time.12s span=1ms"
+
+// wantStuck checks that Health and status give the same cause, and that the engine stays ready.
+func (s *fixture) wantStuck(eng *engine.Engine, cause string) *engine.StuckError {
+	s.Helper()
+	err := eng.Health(s.ctx)
+	stuck, ok := errors.AsType[*engine.StuckError](err)
+	if !ok {
+		s.Fatalf("Health returns %v, want a StuckError with %q", err, cause)
+	}
+	s.wantText("Health", stuck, "topic jobs", cause)
+	s.want("status", s.statusOf("billing").Stuck, stuck.Reason)
+	s.want("readiness", eng.Ready(s.ctx), nil)
+	return stuck
+}
+
+func (s *fixture) wantHealthy(eng *engine.Engine, when string) {
+	s.Helper()
+	s.want("Health "+when, eng.Health(s.ctx), nil)
+	s.want("status "+when, s.statusOf("billing").Stuck, "")
+}
+
+func TestHealthNamesAHungHandlerInEveryReplica(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		eng := s.engine(quietly("billing"))
+		s.subscribe(eng, unset, func(ctx context.Context, event engine.Event[string]) error {
+			if event.Data != "hangs" {
+				return nil
+			}
+			return s.pause(context.WithoutCancel(ctx), 5*time.Minute)
+		})
+		ids := s.publish(eng, "hangs", "waits")
+		s.wait(50 * time.Second)
+		other, _ := s.join(quietly("billing"), unset)
+		s.wantHealthy(eng, "within a minute")
+		s.wait(time.Minute)
+		s.wantStuck(eng, "has a handler that has run for")
+		s.wantStuck(other, ids[0])
+		s.wait(5 * time.Minute)
+		s.wantHealthy(eng, "after it has returned")
+	})
+}
+
+func TestHealthNamesRefusedWrites(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		options, refused := quietly("billing"), protocol.AttemptClaim
+		options.Store = refusing{s.store(), &refused}
+		eng, _ := s.join(options, concurrent)
+		s.publish(eng, "a")
+		s.wait(2 * time.Minute)
+		s.want("the last error is the refusal", store.HasCode(s.wantStuck(eng, "no replica at work").LastError, 13), true)
+		refused = "none"
+		s.untilSucceeded(1)
+		s.wantHealthy(eng, "afterwards")
+	})
+}
+
+func TestHealthNamesADelayedHeadOnlyIfAnotherEventWaits(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		eng, _ := s.join(quietly("billing"), unset)
+		ids := s.publishAll(eng, engine.Message[string]{Delay: 2 * time.Hour})
+		s.wait(5 * time.Minute)
+		s.wantHealthy(eng, "with a lone delayed event")
+		s.publish(eng, "waits")
+		s.wait(2 * time.Minute)
+		s.wantStuck(eng, "is blocked by event "+ids[0]+", which is due at")
+	})
+}
+
+func TestHealthNamesARetryFromBeforeTheClockWasSetBack(t *testing.T) {
+	runInVirtualTime(t, withPlan(t, clockSetBack), func(s *fixture) {
+		eng := s.engine(quietly("billing"))
+		s.subscribe(eng, engine.SubscribeOptions{Unordered: true, RetryDelay: 10 * time.Second},
+			func(context.Context, engine.Event[string]) error { return errors.New("not yet") })
+		s.wait(10500 * time.Millisecond)
+		s.publish(eng, "a")
+		s.wait(5 * time.Minute)
+		s.wantStuck(eng, "clock was set back")
+	})
+}
+
+func TestABacklogThatMovesIsHealthyFromTheMomentOfItsResumption(t *testing.T) {
+	for _, options := range []engine.SubscribeOptions{unset, concurrent, keyOrdered} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			eng, seen := s.engine(quietly("billing")), s.calls()
+			s.subscribe(eng, options, seen.handler(20*time.Second))
+			s.done(s.operator().Pause(s.ctx, billing, onCall))
+			s.wait(10 * time.Second)
+			s.publishAll(eng, make([]engine.Message[string], 50)...)
+			s.wait(3 * time.Minute)
+			s.wantHealthy(eng, "while it is paused")
+			s.done(s.operator().Resume(s.ctx, billing, onCall))
+			for n := range 25 {
+				s.wantHealthy(eng, fmt.Sprintf("%d s after the resumption of %+v", 7*n, options))
+				s.wait(7 * time.Second)
+			}
+			if n := seen.count(); n < 8 || n == 50 {
+				s.Errorf("%d of 50 events have started, want a backlog that moves", n)
+			}
+		})
+	}
+}
+
+func TestEventsWithoutADelayRunAfterTheClockIsSetBack(t *testing.T) {
+	runInVirtualTime(t, withPlan(t, clockSetBack), func(s *fixture) {
+		eng, seen := s.engine(quietly("billing")), s.calls()
+		s.subscribe(eng, unset, seen.handler(450*time.Millisecond))
+		s.wait(10500 * time.Millisecond)
+		s.publishAll(eng, make([]engine.Message[string], 12)...)
+		s.wait(5 * time.Minute)
+		s.want("successes", s.count("deliveries", withStatus("success")), 12)
+	})
+}
+
+// simulateFor is runInVirtualTime for a test that lasts longer than an hour.
+func simulateFor(t *testing.T, limit time.Duration, test func(s *fixture)) {
+	w, err := sim.New(sim.Config{Limit: limit, Done: func(*sim.World) bool { return false }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	finished := false
+	w.Add("test", func(ctx context.Context, p *sim.Process) error {
+		test(&fixture{platform: &virtualPlatform{process: p, world: w}, T: t, ctx: ctx})
+		finished = w.Now() < limit
+		p.Close()
+		return nil
+	})
+	w.Run()
+	if !finished {
+		t.Error("the test did not finish")
+	}
+}
+
+// unhurried returns options under which hours take few commands.
+func unhurried(group string) engine.Options {
+	options := quietly(group)
+	options.PollInterval = 10 * time.Minute
+	options.LockTimeout = 10 * time.Minute
+	return options
+}
+
+func TestTheThirdDefaultTimeoutFailsADeliveryThatCanBeRetried(t *testing.T) {
+	simulateFor(t, 5*time.Hour, func(s *fixture) {
+		eng, work := s.engine(unhurried("billing")), 40*time.Minute
+		s.subscribe(eng, unset, func(ctx context.Context, _ engine.Event[string]) error { return s.pause(ctx, work) })
+		ids := s.publish(eng, "a")
+		s.wait(3 * time.Hour)
+		s.want("attempts", s.outcomes(nil), "1 handler_timeout, 2 handler_timeout, 3 handler_timeout")
+		s.want("failed", s.statusOf("billing").Failed, 1)
+		work = time.Second
+		s.done(s.operator().Retry(s.ctx, operate.Ref{EventID: ids[0]}, onCall))
+		s.wait(30 * time.Minute)
+		s.want("successes", s.count("deliveries", withStatus("success")), 1)
+	})
+}
+
+func TestTheDefaultNumberOfRetriesKeepsTheDefaultCap(t *testing.T) {
+	simulateFor(t, 16*time.Hour, func(s *fixture) {
+		eng := s.engine(unhurried("billing"))
+		s.subscribe(eng, engine.SubscribeOptions{MaxRetries: 25}, func(context.Context, engine.Event[string]) error {
+			return errors.New("unknown account")
+		})
+		s.publish(eng, "a")
+		s.wait(15 * time.Hour)
+		s.want("failed attempts", s.count("history", withStatus("error")), 26)
+		s.want("failed", s.statusOf("billing").Failed, 1)
+	})
+}
+
+func TestUndecodableEventsFailOnceARolloutIsOver(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		eng, seen := s.join(quietly("billing"), unset)
+		ids, err := engine.NewTopic[bool](jobs.Name()).PublishAll(s.ctx, eng, make([]engine.Message[bool], 3))
+		if err != nil {
+			s.Fatal(err)
+		}
+		s.publish(eng, "good")
+		s.wait(protocol.DeployWindow - time.Minute)
+		s.want("failed during the rollout", s.statusOf("billing").Failed, 0)
+		s.wait(25 * time.Minute)
+		s.want("failed after it", s.statusOf("billing").Failed, 3)
+		s.want("attempts of an event that first runs after it", s.count("history", forEvent(ids[2])), 3)
+		s.want("calls", seen.list(), "good1")
+	})
+}
+
+// The provider takes two calls a second. Without jitter, each wave of retries gets two through.
+func TestEventsThatFailTogetherAreRetriedApart(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		const events = 40
+		eng, world, perSecond := s.engine(quietly("billing")), s.platform.(*virtualPlatform).world, map[time.Duration]int{}
+		s.subscribe(eng, concurrent, func(context.Context, engine.Event[string]) error {
+			second := world.Now().Truncate(time.Second)
+			perSecond[second]++
+			if perSecond[second] > 2 {
+				return errors.New("too many requests")
+			}
+			return nil
+		})
+		s.publishAll(eng, make([]engine.Message[string], events)...)
+		s.wait(10 * time.Minute)
+		s.want("successes", s.count("deliveries", withStatus("success")), events)
+	})
+}
+
+// The long handler inherits what the short ones have left of the ordering lease.
+func TestOneSilentHeartbeatLateInAnOrderingLeaseRepeatsNothing(t *testing.T) {
+	for _, fault := range []string{
+		"fault stall process=test point=order.heartbeat position=before occurrence=1 span=2m",
+		"fault stall process=test point=attempt.heartbeat position=before occurrence=1 span=2m",
+		"fault lose-request process=test point=order.heartbeat position=before occurrence=1",
+	} {
+		for _, short := range []time.Duration{2 * time.Second, 2500 * time.Millisecond, 5500 * time.Millisecond} {
+			runInVirtualTime(t, withPlan(t, fault), func(s *fixture) {
+				eng, seen := s.engine(quietly("billing")), s.calls()
+				work := map[string]time.Duration{"short": short, "long": 40 * time.Second}
+				s.subscribe(eng, unset, seen.handlerThat(func(ctx context.Context, event engine.Event[string]) error {
+					return s.pause(ctx, work[event.Data])
+				}))
+				s.publish(eng, "short", "short", "long")
+				s.wait(3 * time.Minute)
+				s.want(fmt.Sprint(fault, " after ", short), seen.list(), "short1 short1 long1")
+				s.want("faults that have not fired", len(s.platform.(*virtualPlatform).world.Unstruck()), 0)
+			})
+		}
+	}
+}
