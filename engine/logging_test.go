@@ -58,9 +58,11 @@ func TestFailedAttemptsAndDeliveriesAreLogged(t *testing.T) {
 	})
 	w.Run()
 	failed := "group=billing topic=order.created event=" + id + " attempt=%d code=handler_error error=$.amount: declined"
+	attempts := w.Documents("orionjs.pulse.history")
+	wait := dateOf(attempts[1], "nextAttemptAt").Sub(dateOf(attempts[0], "endedAt")) // with its jitter
 	want := []string{
 		"INFO fencepost: started group=billing workers=4 change streams=true",
-		"WARN fencepost: attempt failed " + fmt.Sprintf(failed, 1) + " next=1s",
+		"WARN fencepost: attempt failed " + fmt.Sprintf(failed, 1) + " next=" + wait.String(),
 		"ERROR fencepost: delivery failed permanently " + fmt.Sprintf(failed, 2),
 		"INFO fencepost: stopped group=billing",
 	}

@@ -162,7 +162,7 @@ func TestARetriedOldEventWaitsForItsKeysRunningHandler(t *testing.T) {
 func TestALateEventWaitsForItsKeysRunningHandler(t *testing.T) {
 	late := faults.Fault{
 		Kind: faults.VisibilityGap, Process: "test", Point: string(protocol.Publish), Position: faults.Before,
-		Occurrence: 1, Span: 20 * time.Second,
+		Occurrence: 1, Span: 8 * time.Second,
 	}
 	runInVirtualTime(t, sim.Config{Plan: faults.Plan{Faults: []faults.Fault{late}}}, func(s *fixture) {
 		ledger := s.ledger(time.Minute)

@@ -60,10 +60,13 @@ func TestOnlyATimeoutWithinThePollIntervalIsBlamed(t *testing.T) {
 	for timeout, blamed := range map[time.Duration]bool{2 * time.Second: true, 3 * time.Second: true, 5 * time.Second: false} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			var reported string
-			_, err := p.Open(ctx, engine.Options{
+			eng, err := p.Open(ctx, engine.Options{
 				ConsumerGroup: "billing", Store: timingOut{p.Store(), p, timeout},
 				OnError: func(err error) { reported = err.Error() },
 			})
+			if err == nil {
+				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
+			}
 			_ = p.Sleep(ctx, 6*time.Second)
 			if err != nil || reported == "" || strings.Contains(reported, "PollInterval") != blamed {
 				t.Errorf("timeout of %v: reported %q, %v", timeout, reported, err)

@@ -150,7 +150,7 @@ func TestANewGroupKeepsEventsThatTheCollectorIsDeleting(t *testing.T) {
 func TestPublishFailsIfItsLateEventIsDeletedBeforeItsNewStamp(t *testing.T) {
 	late := faults.Fault{
 		Kind: faults.VisibilityGap, Process: "test", Point: string(protocol.Publish), Position: faults.Before,
-		Occurrence: 1, Span: 10 * time.Second,
+		Occurrence: 1, Span: 8 * time.Second,
 	}
 	runInVirtualTime(t, sim.Config{Plan: faults.Plan{Faults: []faults.Fault{late}}}, func(s *fixture) {
 		options := quietly("shop")

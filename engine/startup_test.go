@@ -201,7 +201,7 @@ func TestReplicasThatStartTogetherCreateEveryIndexOnce(t *testing.T) {
 			}
 		}
 		// with _id_
-		want := map[string]int{"events": 7, "subscriptions": 4, "deliveries": 7, "history": 11}
+		want := map[string]int{"events": 7, "subscriptions": 4, "deliveries": 8, "history": 12}
 		for name, n := range want {
 			reply, err := p.Store().Run(ctx, store.Command{Kind: store.ListIndexes, Collection: "orionjs.pulse." + name})
 			if err != nil || len(reply.Documents) != n {

@@ -106,15 +106,20 @@ func TestARetryDoesNotWaitForAPoll(t *testing.T) {
 			}
 			return nil
 		})
-	want := []time.Duration{0, 100 * time.Millisecond, 300 * time.Millisecond, 700 * time.Millisecond}
-	if len(delays) != len(want) {
-		t.Fatalf("started after %v, want %v", delays, want)
+	if len(delays) != 4 || delays[0] != 0 || !followBackoff(delays, 100*time.Millisecond) {
+		t.Errorf("started after %v, want 0 and then three waits from 100ms", delays)
 	}
-	for i := range want {
-		if delays[i] != want[i] {
-			t.Errorf("started after %v, want %v", delays, want)
+}
+
+// followBackoff reports whether the waits between the starts double from first, with their jitter.
+func followBackoff(starts []time.Duration, first time.Duration) bool {
+	for i := 1; i < len(starts); i++ {
+		least := first << (i - 1)
+		if wait := starts[i] - starts[i-1]; wait < least || wait > least+least/4 {
+			return false
 		}
 	}
+	return true
 }
 
 // The process switches to another topic before any event is published.
@@ -229,7 +234,7 @@ func TestAShortRetryDoesNotWaitForALongOne(t *testing.T) {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, MaxRetries: 3, RetryDelay: 10 * time.Second},
 				func(context.Context, engine.Event[int]) error { return errors.New("not yet") })
 		}
-		for _, wait := range []time.Duration{35 * time.Second, 0} { // the first waits from 30 s to 70 s
+		for _, wait := range []time.Duration{40 * time.Second, 0} { // the first then waits until 70 s at least
 			if err == nil { // only the publication wakes the workers
 				_, err = orders.PublishAll(ctx, eng, make([]engine.Message[int], 1))
 			}
@@ -239,14 +244,20 @@ func TestAShortRetryDoesNotWaitForALongOne(t *testing.T) {
 		}
 		return err
 	})
-	var started []time.Duration
+	started := map[string][]time.Duration{}
 	for _, event := range w.Run().Events {
 		if event.Kind == journal.HandlerStarted {
-			started = append(started, event.Time/time.Second)
+			id := event.Data.(*journal.Attempt).Event
+			started[id] = append(started[id], event.Time)
 		}
 	}
-	if want := []time.Duration{0, 10, 30, 35, 45, 65, 70, 105}; !slices.Equal(started, want) {
-		t.Errorf("handlers started at the seconds %d, want %d", started, want)
+	for _, starts := range started {
+		if len(started) != 2 || len(starts) != 4 || !followBackoff(starts, 10*time.Second) {
+			t.Errorf("the handlers of one of %d events started at %v", len(started), starts)
+		}
+	}
+	if len(started) == 0 {
+		t.Error("no handler started")
 	}
 }
 
