@@ -20,6 +20,7 @@ func newTopics(count int) (topics []engine.Topic[job]) {
 type engineQueue struct {
 	database
 	unordered bool
+	byKey     bool
 	topics    []engine.Topic[job] // publications take them in turn
 	publisher *engine.Engine
 }
@@ -38,6 +39,9 @@ func (q *engineQueue) publish(ctx context.Context, jobs []job) error {
 	messages := make([]engine.Message[job], len(jobs))
 	for i := range jobs {
 		messages[i].Data = jobs[i]
+		if q.byKey {
+			messages[i].OrderingKey = fmt.Sprint("customer-", jobs[i].Number%*keys)
+		}
 	}
 	topic := q.topics[jobs[0].Number%len(q.topics)]
 	_, err := topic.PublishAll(ctx, q.publisher, messages)
@@ -47,7 +51,7 @@ func (q *engineQueue) publish(ctx context.Context, jobs []job) error {
 func (q *engineQueue) consumer(ctx context.Context, workers int, handle func(job)) (func() error, error) {
 	eng, err := q.open(ctx, engine.Options{Workers: workers, HistoryRetention: *history})
 	return func() error {
-		options := engine.SubscribeOptions{Unordered: q.unordered, OffsetReset: engine.Earliest}
+		options := engine.SubscribeOptions{Unordered: q.unordered, OrderByKey: q.byKey, OffsetReset: engine.Earliest}
 		for _, topic := range q.topics {
 			_, err := topic.Subscribe(ctx, eng, options, func(_ context.Context, event engine.Event[job]) error {
 				handle(event.Data)

@@ -1,5 +1,9 @@
 // Command bench compares the engine with a bare findAndModify queue, Pulse, Agenda and River, on
 // real servers. It drains a backlog of jobs, then times isolated ones. run.sh starts the servers.
+//
+// This compares the three orders, with 1,000 keys and handlers of 20 to 50 ms:
+//
+//	bench/run.sh -queues ordered,unordered,by-key -fleets 3x16 -work 35ms -shortest 20ms
 package main
 
 import (
@@ -16,12 +20,14 @@ import (
 )
 
 var (
-	queues   = flag.String("queues", "unordered,ordered,bare,river", "queues to measure; there are also pulse, agenda and 100-topics")
+	queues   = flag.String("queues", "unordered,ordered,bare,river", "queues to measure; there are also by-key, pulse, agenda and 100-topics")
 	fleets   = flag.String("fleets", "1x0,1x64,4x16", "fleets to measure, as PROCESSESxWORKERS; 0 workers leaves each queue its defaults")
 	jobs     = flag.Int("jobs", 3000, "size of the backlog; an ordered topic gets a tenth, and slow handlers at most 50 each")
 	isolated = flag.Int("isolated", 50, "isolated jobs to time in each round")
 	rounds   = flag.Int("rounds", 3, "rounds; the table shows the median throughput")
 	work     = flag.String("work", "0,50ms", "mean times that a handler sleeps, uniform up to twice that")
+	shortest = flag.Duration("shortest", 0, "least time that a handler sleeps; the longest is as far above the mean")
+	keys     = flag.Int("keys", 1000, "ordering keys of the queue by-key")
 	steady   = flag.Duration("steady", 6*time.Minute, "how long the queue 100-topics gets jobs in each round")
 	history  = flag.Duration("history", 0, "retention of history; if set, the server's CPU includes its deletion")
 	packages = flag.String("packages", "../examples", "folder whose pulse and agenda have had npm install")
@@ -62,8 +68,8 @@ func (r *row) concurrency() int {
 }
 
 func plan() (rows []*row, err error) {
-	if *jobs < 10 || *isolated < 1 || *rounds < 1 {
-		return nil, errors.New("-jobs must be at least 10, -isolated and -rounds at least 1")
+	if *jobs < 10 || *isolated < 1 || *rounds < 1 || *keys < 1 {
+		return nil, errors.New("-jobs must be at least 10, -isolated, -rounds and -keys at least 1")
 	}
 	if *steady < warmUp+time.Second {
 		return nil, fmt.Errorf("-steady must exceed the warm-up of %v", warmUp)
@@ -72,6 +78,9 @@ func plan() (rows []*row, err error) {
 		mean, err := time.ParseDuration(text)
 		if err != nil || mean < 0 {
 			return nil, fmt.Errorf("work %q is not a duration, such as 50ms", text)
+		}
+		if *shortest < 0 || (*shortest > 0 && *shortest >= mean) {
+			return nil, fmt.Errorf("-shortest must be 0, or positive and less than the work of %v", mean)
 		}
 		more, err := rowsFor(mean)
 		if err != nil {
@@ -91,6 +100,9 @@ func rowsFor(work time.Duration) (rows []*row, err error) {
 			return nil, fmt.Errorf("fleet %q is not PROCESSESxWORKERS, such as 4x16", fleet)
 		}
 		for queue := range strings.SplitSeq(*queues, ",") {
+			if *shortest > 0 && (queue == "pulse" || queue == "agenda") {
+				return nil, fmt.Errorf("the queue %s does not support -shortest", queue)
+			}
 			current := row{label: queue, program: self, queue: queue, processes: processes, workers: workers, work: work}
 			rows = append(rows, &current)
 			if old := current; *baseline != "" && (strings.HasSuffix(queue, "ordered") || queue == manyTopics) {

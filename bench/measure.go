@@ -105,7 +105,11 @@ func (r *row) consumerCommand(namespace string) (*exec.Cmd, error) {
 			fmt.Sprint(r.workers), fmt.Sprint(r.work.Milliseconds()), fmt.Sprint(history.Milliseconds()))
 	}
 	spec := fmt.Sprint(r.queue, " ", namespace, " ", r.workers)
-	return exec.Command(r.program, "-consumer", spec, "-work", r.work.String(), "-history", history.String()), nil
+	args := []string{"-consumer", spec, "-work", r.work.String(), "-history", history.String()}
+	if *shortest > 0 { // a baseline may lack the flag
+		args = append(args, "-shortest", shortest.String())
+	}
+	return exec.Command(r.program, args...), nil
 }
 
 // fleet is the consumer processes of one round.
@@ -183,7 +187,7 @@ func consume(ctx context.Context) error {
 		metrics.Read(heap)
 		fmt.Println(j.Number, time.Now().UnixNano()-j.Sent, heap[0].Value.Uint64())
 		if mean > 0 {
-			time.Sleep(rand.N(2 * mean))
+			time.Sleep(*shortest + rand.N(2*(mean-*shortest)))
 		}
 	})
 	if err != nil {

@@ -37,9 +37,9 @@ var warnings = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Leve
 
 func open(ctx context.Context, kind, namespace string) (queue, error) {
 	switch kind {
-	case "unordered", "ordered":
+	case "unordered", "ordered", "by-key":
 		db, err := openMongo(namespace)
-		return &engineQueue{database: db, unordered: kind == "unordered", topics: newTopics(1)}, err
+		return &engineQueue{database: db, unordered: kind == "unordered", byKey: kind == "by-key", topics: newTopics(1)}, err
 	case manyTopics:
 		db, err := openMongo(namespace)
 		return &engineQueue{database: db, unordered: true, topics: newTopics(100)}, err
@@ -52,7 +52,7 @@ func open(ctx context.Context, kind, namespace string) (queue, error) {
 	case "river":
 		return openRiver(ctx, namespace)
 	}
-	return nil, fmt.Errorf("unknown queue %q; must be unordered, ordered, 100-topics, bare, pulse, agenda or river", kind)
+	return nil, fmt.Errorf("unknown queue %q; must be unordered, ordered, by-key, 100-topics, bare, pulse, agenda or river", kind)
 }
 
 type database struct{ *mongo.Database }
