@@ -62,6 +62,8 @@ const (
 	SlowDatabase    Kind = "slow-database"     // delays every MongoDB reply to the process
 	PartialBatch    Kind = "partial-batch"     // applies only part of a batch of the engine
 	ClusterTimeJump Kind = "cluster-time-jump" // moves MongoDB's cluster time ahead
+	Overload        Kind = "overload"          // makes MongoDB refuse every command of the process
+	ClockBack       Kind = "clock-back"        // sets MongoDB's clock ahead, and then back
 
 	Failover Kind = "failover"          // makes the MongoDB primary step down
 	Rollback Kind = "failover-rollback" // fails over, and rolls back unreplicated writes
@@ -235,6 +237,10 @@ var Catalogue = []Entry{
 		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
 	{Kind: ClusterTimeJump, What: "move MongoDB's cluster time ahead, as a primary with a fast clock does; its seconds then stand still",
 		Positions: []Position{Before}, Span: "ahead by", Most: 365 * 24 * time.Hour, Shrinks: "remove; first occurrence"},
+	{Kind: Overload, What: "MongoDB refuses every command of the process with error 463, and applies none",
+		Positions: []Position{Before}, Span: "for", Shrinks: "remove; first occurrence"},
+	{Kind: ClockBack, What: "MongoDB's clock is ahead for two seconds, and is then set back; cluster time stays ahead",
+		Positions: []Position{Before}, Span: "ahead by", Most: 365 * 24 * time.Hour, Shrinks: "remove; first occurrence"},
 	{Kind: Failover, Alias: "stepdown", What: "the primary steps down",
 		Positions: []Position{Before, Unanswered}, Span: "elected after", Shrinks: "remove; first occurrence"},
 	{Kind: Rollback, What: "isolate the primary, elect another, and roll back the unreplicated writes",
@@ -393,6 +399,9 @@ type Fault struct {
 
 // SlowSpans is how many times its span a SlowDatabase fault lasts.
 const SlowSpans = 100
+
+// ClockBackAfter is how long the clock is ahead in a ClockBack fault.
+const ClockBackAfter = 2 * time.Second
 
 // AnyProcess, as Fault.Process, matches every process. Occurrences then count across all of them.
 const AnyProcess = "any"

@@ -25,12 +25,15 @@ import (
 func (r replica) withChecks(load TopicLoad, do task) task {
 	workers := cmp.Or(r.Workers, defaultWorkers)
 	limit := min(cmp.Or(load.Options.MaxConcurrency, workers), workers)
-	if !load.Options.Unordered {
+	if load.isOrdered() {
 		limit = 1
 	}
 	return func(ctx context.Context, event engine.Event[Order], perform effect) error {
 		if event.Topic != load.Name {
 			return fmt.Errorf("%s: an event of topic %s, and not of %s", journal.NotAsPublished, event.Topic, load.Name)
+		}
+		if key := event.Headers[protocol.OrderingKeyHeader]; event.OrderingKey != key {
+			return fmt.Errorf("%s: ordering key %q, and not %q", journal.NotAsPublished, event.OrderingKey, key)
 		}
 		if number, known := r.numbers[event.ID]; known && number != event.Data.Number {
 			return fmt.Errorf("%s: number %d, and not %d", journal.NotAsPublished, event.Data.Number, number)

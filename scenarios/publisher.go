@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -28,6 +29,7 @@ type progress struct {
 func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodriver.Clients, progress *progress) error {
 	options := w.options(0)
 	options.ChangeStreams = engine.ChangeStreamsDisabled
+	options.EventRetention = w.EventRetention
 	options.ExpireUnfinished = w.ExpireUnfinished || w.ExpiringPublishers
 	if progress.legacy {
 		options.Store = legacyPublisher{p.Store()}
@@ -39,6 +41,9 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 			return err
 		}
 		options.Store, publish = shared, w.inTransaction(p, transaction)
+	}
+	if w.ExpiringPublishers {
+		options.Store = datingEvents{cmp.Or(options.Store, p.Store())}
 	}
 	eng, err := w.openPublisher(ctx, p, options, progress.number)
 	if err != nil {
@@ -72,7 +77,7 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 func (w Workload) store(ctx context.Context, eng *engine.Engine, publisher *progress, load TopicLoad, first, last int) error {
 	topic := engine.NewTopic[Order](load.Name)
 	options := func(order Order) engine.PublishOptions {
-		options := order.headers()
+		options := withOrderingKey(order.headers(), load.OrderingKey(order.Number))
 		if load.Delay > 0 && (load.DelayAll || order.Number%2 == 1) {
 			options.Delay, options.Headers[protocol.DelayHeader] = load.Delay, load.Delay.String()
 		}
@@ -93,7 +98,9 @@ func (w Workload) store(ctx context.Context, eng *engine.Engine, publisher *prog
 	for number := first; number <= last; number++ {
 		order := w.order(number)
 		o := options(order)
-		messages = append(messages, engine.Message[Order]{Data: order, Headers: o.Headers, Key: o.Key, Delay: o.Delay})
+		messages = append(messages, engine.Message[Order]{
+			Data: order, Headers: o.Headers, Key: o.Key, Delay: o.Delay, OrderingKey: o.OrderingKey,
+		})
 	}
 	ids, err := topic.PublishAll(ctx, eng, messages)
 	for i, id := range ids {

@@ -38,6 +38,36 @@ func (p pulseLike) Run(ctx context.Context, c store.Command) (store.Reply, error
 	return p.Store.Run(ctx, c)
 }
 
+// datingEvents makes a publisher give its events a TTL, as Pulse does.
+type datingEvents struct{ store.Store }
+
+func (d datingEvents) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+	if c.Point == protocol.Publish {
+		c.Update = withTTL(c.Update)
+		c.Statements = slices.Clone(c.Statements)
+		for i := range c.Statements {
+			c.Statements[i].Update = withTTL(c.Statements[i].Update)
+		}
+	}
+	return d.Store.Run(ctx, c)
+}
+
+// withTTL turns the retention in an event's upsert into a TTL.
+func withTTL(update bson.D) (changed bson.D) {
+	for _, field := range update {
+		switch field.Key {
+		case "expireUnfinished":
+			continue
+		case "keptUntil":
+			field.Key = "expiresAt"
+		case "$setOnInsert", "$set":
+			field.Value = withTTL(field.Value.(bson.D))
+		}
+		changed = append(changed, field)
+	}
+	return changed
+}
+
 // datingHistory makes a replica give an ended delivery and its attempts a TTL, as Pulse does.
 type datingHistory struct {
 	store.Store
@@ -58,7 +88,7 @@ func (d datingHistory) Run(ctx context.Context, c store.Command) (store.Reply, e
 				{Key: key, Value: document.Get(reply.Document, "_id")},
 				{Key: "endedAt", Value: bson.D{{Key: "$lte", Value: ended}}},
 				{Key: "retriedAfter", Value: bson.D{{Key: "$not", Value: bson.D{{Key: "$gte", Value: document.Get(reply.Document, "finalAttempt")}}}}},
-				{Key: "expiresAt", Value: bson.D{{Key: "$exists", Value: false}}},
+				{Key: "expiresAt", Value: bson.D{{Key: "$in", Value: bson.A{nil, bson.DateTime(protocol.Never)}}}},
 			},
 			Update: bson.D{{Key: "$set", Value: bson.D{{Key: "expiresAt", Value: bson.NewDateTimeFromTime(ended.Time().Add(d.retention))}}}},
 		})
@@ -68,7 +98,7 @@ func (d datingHistory) Run(ctx context.Context, c store.Command) (store.Reply, e
 		return err
 	}
 	if date(strings.TrimSuffix(c.Collection, "deliveries")+"history", "deliveryId") == nil {
-		_ = date(c.Collection, "_id") // otherwise the replica deletes it
+		_ = date(c.Collection, "_id") // otherwise the collector deals with it
 	}
 	return reply, err
 }

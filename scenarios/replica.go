@@ -35,7 +35,7 @@ func (r replica) topics() (topics []TopicLoad) {
 		if r.upgraded() {
 			topic.Options.Version = 1
 			if topic.Options.Delivery != engine.AtMostOnce {
-				topic.Options.MaxRetries = cmp.Or(topic.Options.MaxRetries+1, 3) // zero would be 14 hours of them
+				topic.Options.MaxRetries = cmp.Or(topic.Options.MaxRetries+1, 3) // zero would be 13 hours of them
 			}
 			if topic.Options.RetryDelay > 0 {
 				topic.Options.RetryDelay += 50 * time.Millisecond
@@ -60,6 +60,9 @@ func (r replica) upgraded() bool { return r.Upgrade && r.number == r.Replicas-1 
 // consume is the main function of a replica.
 func (r replica) consume(ctx context.Context, p *sim.Process) error {
 	startAt := r.JoinAt
+	if r.group > 0 {
+		startAt = max(startAt, r.LaterGroupsAt)
+	}
 	if r.upgraded() {
 		startAt = max(startAt, r.UpgradeAt)
 	}

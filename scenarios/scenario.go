@@ -5,6 +5,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -27,17 +28,18 @@ import (
 type Variant struct {
 	Delivery  engine.Guarantee
 	Unordered bool
+	ByKey     bool // excludes Unordered
 	Replicas  int
 }
 
-// Variants lists all configurations: at-least-once and at-most-once, ordered and unordered, one and
-// three replicas.
+// Variants lists all configurations: at-least-once and at-most-once; ordered, unordered and by
+// key; one and three replicas.
 func Variants() []Variant {
 	var all []Variant
 	for _, delivery := range []engine.Guarantee{engine.AtLeastOnce, engine.AtMostOnce} {
-		for _, unordered := range []bool{false, true} {
+		for _, order := range []string{"ordered", "unordered", "by-key"} {
 			for _, replicas := range []int{1, 3} {
-				all = append(all, Variant{delivery, unordered, replicas})
+				all = append(all, Variant{Delivery: delivery, Unordered: order == "unordered", ByKey: order == "by-key", Replicas: replicas})
 			}
 		}
 	}
@@ -45,13 +47,16 @@ func Variants() []Variant {
 }
 
 // DefaultVariant is the one that simrun runs without --variant.
-var DefaultVariant = Variant{engine.AtLeastOnce, false, 3}
+var DefaultVariant = Variant{Delivery: engine.AtLeastOnce, Replicas: 3}
 
 // String writes the variant as ParseVariant reads it, for example "at-least-once,ordered,3".
 func (v Variant) String() string {
 	order := "ordered"
-	if v.Unordered {
+	switch {
+	case v.Unordered:
 		order = "unordered"
+	case v.ByKey:
+		order = "by-key"
 	}
 	return fmt.Sprintf("%s,%s,%d", v.Delivery, order, v.Replicas)
 }
@@ -173,19 +178,19 @@ type Bug struct {
 	Handler func(guard *idempotency.Guard, handler engine.Handler[Order]) engine.Handler[Order]
 }
 
-// Plan returns the scenario's plan with a schedule. In an unordered variant, a fault at the claim
-// of a topic's head moves to the claim of any attempt. Workers there read only events that no
-// notification carried. So a crash after that read becomes one before the handler, and for other
-// faults at the read the notifications are dropped.
+// Plan returns the scenario's plan with a schedule. Unless the variant is ordered, a fault at the
+// claim of a topic's head moves to the claim of any attempt. Workers of an unordered topic read
+// only events that no notification carried. So there a crash after that read becomes one before the
+// handler, and for other faults at the read the notifications are dropped.
 func (s *Scenario) Plan(variant Variant, schedule faults.Schedule) faults.Plan {
 	plan := faults.Plan{Faults: slices.Clone(s.Faults), Schedule: schedule}
 	read := func(fault faults.Fault) bool { return fault.Point == string(protocol.EventRead) }
 	for i := range plan.Faults {
 		switch fault := &plan.Faults[i]; {
-		case !variant.Unordered:
+		case !variant.Unordered && !variant.ByKey:
 		case fault.Point == string(protocol.OrderClaim):
 			fault.Point = string(protocol.AttemptClaim)
-		case read(*fault) && fault.Kind == faults.Crash:
+		case variant.Unordered && read(*fault) && fault.Kind == faults.Crash:
 			fault.Point, fault.Position = protocol.HandlerStart, faults.Before
 		}
 	}
@@ -227,6 +232,10 @@ func (w Workload) In(v Variant) Workload {
 	for i := range w.Topics {
 		w.Topics[i].Options.Delivery = v.Delivery
 		w.Topics[i].Options.Unordered = v.Unordered
+		w.Topics[i].Options.OrderByKey = v.ByKey
+		if v.ByKey {
+			w.Topics[i].OrderingKeys = cmp.Or(w.Topics[i].OrderingKeys, 2)
+		}
 	}
 	return w
 }

@@ -7,10 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
 	"github.com/fencepost-sim/fencepost/engine"
-	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
@@ -87,10 +84,18 @@ func (w Workload) successorOptions() engine.Options {
 func (w Workload) successorTopics() []TopicLoad {
 	topics := slices.Clone(w.Topics)
 	for i := range topics {
-		o := &topics[i].Options
-		o.Replaces, o.Unordered = groupNames[0], !o.Unordered
+		topics[i] = topics[i].inSuccessor()
 	}
 	return topics
+}
+
+// inSuccessor returns the topic as successorGroup subscribes to it.
+func (t TopicLoad) inSuccessor() TopicLoad {
+	wasOrdered := t.isOrdered()
+	t.Options.Replaces = groupNames[0]
+	t.Options.OrderByKey = wasOrdered && t.OrderingKeys > 0
+	t.Options.Unordered = wasOrdered && t.OrderingKeys == 0
+	return t
 }
 
 // await sleeps until a virtual time, and then checks the condition once a second.
@@ -106,11 +111,8 @@ func (w Workload) allSubscribed(world *sim.World, ended *sim.Ended, group string
 	return !slices.ContainsFunc(w.Topics, func(topic TopicLoad) bool { return !ended.Subscribed(world, group, topic.Name) })
 }
 
-// isReplaced reports whether the delivery is one that a later group takes over.
-func (w Workload) isReplaced(delivery bson.D) bool {
-	return w.isReplacedGroup(document.Text(delivery, "consumerGroup")) && document.Text(delivery, "status") == "pending"
-}
-
+// isReplacedGroup reports whether a later group takes over from the group. Its pending deliveries
+// then stay pending, and its history may stay for as long as the events.
 func (w Workload) isReplacedGroup(group string) bool {
 	return (group == groupNames[0] || group == successorGroup) && group != w.finalGroup()
 }

@@ -99,10 +99,13 @@ func (s *surge) capacity(topic TopicLoad) map[string]int {
 	s.catchUp()
 	byGroup := map[string]int{}
 	for _, sub := range s.subscribers {
-		unordered := topic.Options.Unordered != (sub.group == successorGroup) // see ReplaceAt
+		ordered := topic.isOrdered()
+		if sub.group == successorGroup {
+			ordered = topic.inSuccessor().isOrdered()
+		}
 		switch {
 		case sub.topic != topic.Name:
-		case unordered:
+		case !ordered:
 			byGroup[sub.group] += sub.slots
 		default:
 			byGroup[sub.group] = 1
@@ -141,9 +144,12 @@ func (s *surge) publishWave(ctx context.Context, eng *engine.Engine, topic Topic
 	var messages []engine.Message[Order]
 	for i := range size {
 		order := s.workload.order(topic.Events + i + 1)
-		headers := order.headers().Headers
-		headers[protocol.SurgeHeader] = s.wave.id
-		messages = append(messages, engine.Message[Order]{Data: order, Headers: headers})
+		options := order.headers()
+		options.Headers[protocol.SurgeHeader] = s.wave.id
+		if topic.OrderingKeys > 0 || topic.Options.OrderByKey { // a key of its own, so nothing holds it
+			options = withOrderingKey(options, fmt.Sprintf("surge-%s-%d", s.wave.id, i))
+		}
+		messages = append(messages, engine.Message[Order]{Data: order, Headers: options.Headers, OrderingKey: options.OrderingKey})
 	}
 	_, err := engine.NewTopic[Order](topic.Name).PublishAll(ctx, eng, messages)
 	return err

@@ -78,7 +78,9 @@ func ParseWorkload(text string) (w Workload, err error) {
 	if _, err := decoder.Token(); err != io.EOF {
 		return Workload{}, fmt.Errorf("scenarios: workload: nothing may follow the object")
 	}
-	delete(w.Sizes, "expiry-queue") // saved runs name it, and the engine has no such queue
+	// Saved runs name these sizes, which the engine does not have.
+	delete(w.Sizes, "expiry-queue")
+	delete(w.Sizes, "expiry-batch")
 	return w, cmp.Or(w.checkLimits(), w.checkCalls())
 }
 
@@ -112,6 +114,7 @@ func (w Workload) checkLimits() (err error) {
 	events := 0
 	for _, topic := range w.Topics {
 		limit("Events", topic.Events, 100_000)
+		limit("OrderingKeys", topic.OrderingKeys, 100_000)
 		limit("Together", topic.Together, 100_000)
 		limit("Publish", topic.Do.Publish, 1000)
 		events += max(1, topic.Events) * max(1, w.Publishers)

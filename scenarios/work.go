@@ -130,7 +130,8 @@ func (k Work) handle(ctx context.Context, eng *engine.Engine, event engine.Event
 	}
 	if event.Data.Generation < k.Publish {
 		next := Order{event.Data.Number, event.Data.Generation + 1, event.Data.Wait}
-		if _, err := engine.NewTopic[Order](event.Topic).Publish(ctx, eng, next, next.headers()); err != nil {
+		options := withOrderingKey(next.headers(), event.OrderingKey)
+		if _, err := engine.NewTopic[Order](event.Topic).Publish(ctx, eng, next, options); err != nil {
 			return err
 		}
 	}

@@ -71,9 +71,14 @@ type Workload struct {
 	EventRetention   time.Duration
 	DiscoveryBatch   int
 	ReconcileBatch   int
+	// GroupRetention is the EventRetention of the replicas. Default: that of the publishers.
+	GroupRetention time.Duration
 	// ExpireUnfinished is the option of all engines. ExpiringPublishers gives it only to the
-	// publishers, and ExpiringReplica only to the first replica, which then behave as Pulse does.
+	// publishers, and ExpiringReplica only to the first replica, which then write TTLs as Pulse
+	// does.
 	ExpireUnfinished, ExpiringPublishers, ExpiringReplica bool
+	// ExpiringGroups gives that option to the groups after the first.
+	ExpiringGroups bool
 	// Sizes shrinks pages, batches and queues of the engines, as in {"audit-page": 2}. Package
 	// internal/protocol/sizes has the names. Default: the sizes of production.
 	Sizes map[string]int
@@ -113,7 +118,7 @@ type Workload struct {
 	// Latest makes new subscriptions begin with what is published after them. Default: with the
 	// oldest event.
 	Latest bool
-	// DefaultStart leaves OffsetReset unset instead. It needs a single group.
+	// DefaultStart leaves OffsetReset unset instead.
 	DefaultStart bool
 	// RollAt is when worker-1 closes while the others continue, as in a rolling deployment.
 	// Default: never.
@@ -123,7 +128,8 @@ type Workload struct {
 	// Deploy makes all replicas close at RollAt, except the Standby ones, which start then.
 	Deploy bool
 	// ReplaceAt is when two processes of a new group start, successor-1 and successor-2. It
-	// replaces the first group, and is ordered where that is not, and the reverse. Default: never.
+	// replaces the first group, and is ordered where that is not, and the reverse. An ordered topic
+	// with OrderingKeys becomes ordered by key. Default: never.
 	ReplaceAt time.Duration
 	// ReplaceTwice makes successor-3, of a third group, replace the new group as soon as that has
 	// subscribed. It is ordered where the first group is.
@@ -161,6 +167,8 @@ type Workload struct {
 	Audit bool
 	// JoinAt is when the consumers start. Default 0.
 	JoinAt time.Duration
+	// LaterGroupsAt is when the groups after the first start. Default: with the first.
+	LaterGroupsAt time.Duration
 	// Surge checks that no fault has cost a replica a worker. When everything is delivered and the
 	// faults have ended, the first publisher stores as many events as each topic can run at once.
 	// Their handlers wait for each other, and I8 is violated if they wait in vain.
@@ -204,7 +212,31 @@ type TopicLoad struct {
 	Delay time.Duration
 	// DelayAll gives it to the others too.
 	DelayAll bool
-	Do       Work
+	// OrderingKeys is how many ordering keys there are. Each in turn gets two consecutive events,
+	// and then two events have none. Default: no event has one.
+	OrderingKeys int
+	Do           Work
+}
+
+// OrderingKey returns the ordering key of the event with the number, or "".
+func (t TopicLoad) OrderingKey(number int) string {
+	turn := (number - 1) / 2 % (max(0, t.OrderingKeys) + 1)
+	if turn >= t.OrderingKeys {
+		return ""
+	}
+	return fmt.Sprint("customer-", turn+1)
+}
+
+// isOrdered reports whether all events of the topic run one at a time.
+func (t TopicLoad) isOrdered() bool { return !t.Options.Unordered && !t.Options.OrderByKey }
+
+// withOrderingKey adds a key to the options, and repeats it in a header for the invariants.
+func withOrderingKey(options engine.PublishOptions, key string) engine.PublishOptions {
+	if key != "" {
+		options.OrderingKey = key
+		options.Headers[protocol.OrderingKeyHeader] = key
+	}
+	return options
 }
 
 // groupNames are the consumer groups.
@@ -338,8 +370,8 @@ func (w Workload) options(group int) engine.Options {
 		LockTimeout:      w.LockTimeout,
 		PollInterval:     w.PollInterval,
 		HistoryRetention: w.HistoryRetention,
-		EventRetention:   w.EventRetention,
-		ExpireUnfinished: w.ExpireUnfinished,
+		EventRetention:   cmp.Or(w.GroupRetention, w.EventRetention),
+		ExpireUnfinished: w.ExpireUnfinished || (w.ExpiringGroups && group > 0),
 		DiscoveryBatch:   w.DiscoveryBatch,
 		ReconcileBatch:   w.ReconcileBatch,
 		LegacyWindow:     w.LegacyWindow,
@@ -348,26 +380,30 @@ func (w Workload) options(group int) engine.Options {
 }
 
 // delivered reports whether every event has completed in every group, and history with a brief
-// retention is gone. A deleted event only needs its existing deliveries to complete.
+// retention is gone. A deleted event only needs its existing deliveries to complete. An event that
+// waits behind the failed head of its ordering key cannot complete, and is not awaited.
 func (w Workload) delivered(world *sim.World, ended *sim.Ended) bool {
 	prefix := cmp.Or(w.Prefix, defaultPrefix)
 	for _, delivery := range world.Documents(prefix + ".deliveries") {
-		if !w.settled(delivery) && !w.isReplaced(delivery) {
+		group, event := document.Text(delivery, "consumerGroup"), document.Text(delivery, "eventId")
+		if !w.settled(delivery) && !w.isReplacedGroup(group) && !ended.Held(world, group, event) {
 			return false
 		}
 	}
 	if w.finalGroup() != groupNames[0] && !w.allSubscribed(world, ended, w.finalGroup()) {
 		return false
 	}
+	mayOmit := w.Latest || (w.DefaultStart && w.LaterGroupsAt > 0)
 	for _, event := range world.Documents(prefix + ".events") {
 		for g, group := range groupNames[:w.Groups] {
 			id, topic := document.Text(event, "_id"), document.Text(event, "topic")
 			if g == 0 && w.Aftermath != "" {
 				group = successorGroup
 			}
-			inherited := g == 0 && (ended.Has(world, successorGroup, id) || ended.Has(world, thirdGroup, id))
-			if !ended.Has(world, group, id) && !inherited &&
-				(!w.Latest || !ended.Subscribed(world, group, topic) || ended.Newer(world, group, topic, id)) {
+			isOver := func(group string) bool { return ended.Has(world, group, id) || ended.Held(world, group, id) }
+			inherited := g == 0 && (isOver(successorGroup) || isOver(thirdGroup))
+			if !isOver(group) && !inherited &&
+				(!mayOmit || !ended.Subscribed(world, group, topic) || ended.Newer(world, group, topic, id)) {
 				return false
 			}
 		}

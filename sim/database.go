@@ -27,7 +27,7 @@ var database = &world.Peer{
 	},
 	Down:    func(w *world.World) bool { return worldOf(w).leaderless },
 	Wrote:   func(w *world.World, by world.Author) { worldOf(w).recordWrites(by) },
-	Latency: slowReply, Defer: applyWithGap,
+	Latency: slowReply, Defer: applyWithGap, Overload: overloadError,
 }
 
 // codeWriteConflict is returned when MongoDB stops retrying a conflicting write (manual, "Error

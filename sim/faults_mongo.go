@@ -7,6 +7,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
@@ -20,6 +21,8 @@ type mongoFaults struct {
 	ttlPauses   int
 	slowReplies map[*Process]slowdown
 	routerSkews map[*Process]time.Duration
+	overloads   map[*Process]int // how many are active
+	clockAhead  time.Duration
 }
 
 type slowdown struct{ latency, until time.Duration }
@@ -146,6 +149,33 @@ func defineDeploymentFaults() {
 		Kind: faults.RouterClock, Cause: in.ClockSkew, Traits: in.Corrupts,
 		Needs: aMongoClient, Tries: []try{inEngine(in.Call, in.Lasting(slight, -slight))},
 	}, func(p *Process, f faults.Fault) { setFor(&p.world.mongo.routerSkews, p, f.Span) })
+
+	// These have no tries: only the engine's own searches, and a given plan, inject them.
+	define(definition{Kind: faults.Overload, Cause: in.FailedCall, Needs: anEngine}, func(p *Process, f faults.Fault) {
+		w := p.world
+		setFor(&w.mongo.overloads, p, w.mongo.overloads[p]+1)
+		w.core.HoldWhileAlive(f.Span, func() { w.mongo.overloads[p]-- })
+	})
+	define(definition{Kind: faults.ClockBack, Cause: in.ClockSkew, Traits: in.Corrupts, Needs: anEngine}, func(p *Process, f faults.Fault) {
+		w := p.world
+		w.mongo.clockAhead += f.Span
+		w.model.Gossip(bson.Timestamp{T: uint32(w.ServerNow().Unix())})
+		w.core.HoldWhileAlive(faults.ClockBackAfter, func() { w.mongo.clockAhead -= f.Span })
+	})
+}
+
+// codeOverloaded is that of a command which the server's admission control has refused.
+const codeOverloaded = 463
+
+// overloadError applies faults.Overload.
+func overloadError(of *world.Process) error {
+	if p := processOf(of); p.world.mongo.overloads[p] == 0 {
+		return nil
+	}
+	return &store.Error{
+		Code: codeOverloaded, CodeName: "IngressRequestRateLimitExceeded", Message: "the server is overloaded",
+		Labels: []string{"SystemOverloadedError", "RetryableError", "NoWritesPerformed"},
+	}
 }
 
 // setFor makes the map on first use: most runs need none.

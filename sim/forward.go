@@ -34,8 +34,8 @@ var (
 // has woken, so measure durations there with package time.
 func (w *World) Now() time.Duration { return w.core.Now() }
 
-// ServerNow is the database's wall clock.
-func (w *World) ServerNow() time.Time { return w.core.ServerNow() }
+// ServerNow is the database's wall clock. It is the true one, except during faults.ClockBack.
+func (w *World) ServerNow() time.Time { return w.core.ServerNow().Add(w.mongo.clockAhead) }
 
 // LastFault returns when the last fault with a duration ended. The delays of faults.Latency count
 // only in the condition that ends the run, so do not wait for calm there while a process polls.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
@@ -18,6 +19,7 @@ import (
 func (h *simulatedHost) Published(publication observe.Publication, err error) {
 	h.recordCall(journal.Published, &journal.Publication{
 		Topic: publication.Topic, Event: publication.Event, InTransaction: publication.InTransaction, Error: world.ErrorText(err),
+		Unknown: errors.Is(err, store.ErrUnknownOutcome),
 	})
 }
 

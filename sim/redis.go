@@ -89,10 +89,10 @@ func (r *simulatedRedis) Run(ctx context.Context, calls ...redisport.Call) (repl
 // script runs one script on the server.
 func (w *World) script(c world.Call, call redisport.Call) (reply redisport.Reply, err error) {
 	if w.config.Script != nil {
-		reply, err = w.config.Script(w.redis.Server, w.ServerNow(), &call)
+		reply, err = w.config.Script(w.redis.Server, w.core.ServerNow(), &call)
 	} else {
 		var replies []redisport.Reply
-		if replies, err = w.redis.Run(w.ServerNow(), call); err == nil {
+		if replies, err = w.redis.Run(w.core.ServerNow(), call); err == nil {
 			reply = replies[0]
 		}
 	}
@@ -105,7 +105,7 @@ func (w *World) script(c world.Call, call redisport.Call) (reply redisport.Reply
 
 // recordClaim records the claim in the journal if it has changed.
 func (w *World) recordClaim(by world.Author, key string) {
-	found, before := w.redis.Record(w.ServerNow(), key), w.redis.known[key]
+	found, before := w.redis.Record(w.core.ServerNow(), key), w.redis.known[key]
 	if equalRecords(found, before) {
 		return
 	}
@@ -153,7 +153,7 @@ func (w *World) failOverRedis(writes int, clock time.Duration) {
 // Scan implements redisport.Port.
 func (r *simulatedRedis) Scan(ctx context.Context, scan redisport.Scan) (page redisport.Page, err error) {
 	err = r.roundTrip(ctx, "scan", func(c world.Call, _ func()) (_ int64, err error) {
-		page, err = r.process.world.redis.Scan(r.process.world.ServerNow(), scan)
+		page, err = r.process.world.redis.Scan(r.process.world.core.ServerNow(), scan)
 		return int64(len(page.Keys)), err
 	})
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/internal/plugin"
 )
 
-// queue is the four collections of an engine.
+// queue is the collections of an engine.
 type queue struct {
 	*run
 	database, prefix string
@@ -74,7 +74,8 @@ func (w *run) Delivered() bool {
 func (w *run) OwesDelivery() bool { return slices.ContainsFunc(w.allQueues(), queue.isOwed) }
 
 // isOwed reports whether a group has yet to finish an event. With Latest, it is owed only the
-// events newer than its first subscription, unless it is the topic's first group.
+// events newer than its first subscription, unless it is among the topic's first groups. An event
+// behind the failed head of its ordering key is not owed until an operator acts.
 func (q queue) isOwed() bool {
 	return slices.ContainsFunc(q.documents("subscriptions"), func(subscription bson.D) bool {
 		group, topic := document.Text(subscription, "consumerGroup"), document.Text(subscription, "topic")
@@ -82,7 +83,7 @@ func (q queue) isOwed() bool {
 		return group != "" && slices.ContainsFunc(q.documents("events"), func(event bson.D) bool {
 			id := document.Text(event, "_id")
 			owed := document.Text(event, "topic") == topic && (!latest || q.ended.Newer(q.sim, group, topic, id))
-			return owed && !q.ended.Has(q.sim, group, id)
+			return owed && !q.ended.Has(q.sim, group, id) && !q.ended.Held(q.sim, group, id)
 		})
 	})
 }

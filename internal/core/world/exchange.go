@@ -55,6 +55,8 @@ func (c Call) Exchange() (err error) {
 		lost, lossReason = true, lostConnection
 	case slices.Contains(w.refusals, c.Point):
 		err = c.peer.Refused(c.Kind)
+	case c.overload() != nil:
+		err = c.overload()
 	case w.rateLimited(c.Point) != nil:
 		err = w.rateLimited(c.Point)
 	case conflict:
@@ -166,6 +168,8 @@ type Peer struct {
 	Wrote func(*World, Author)
 	// Latency returns how long a reply to the process takes.
 	Latency func(*Process) time.Duration
+	// Overload returns the error with which the server refuses all calls of the process, or nil.
+	Overload func(*Process) error
 	// Defer lets the server run a call at a later time. It then calls Applied itself.
 	Defer func(Call) (deferred bool, err error)
 
@@ -173,6 +177,13 @@ type Peer struct {
 }
 
 func (p *Peer) isDown(w *World) bool { return p.Down != nil && p.Down(w) }
+
+func (c Call) overload() error {
+	if c.peer.Overload == nil {
+		return nil
+	}
+	return c.peer.Overload(c.Task.Process())
+}
 
 // slowReply waits for a slow server, and reports whether the caller gave up meanwhile.
 func (c Call) slowReply() (lost bool) {

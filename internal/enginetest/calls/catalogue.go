@@ -71,13 +71,14 @@ var Kinds = []*Kind{
 		param("handler", "succeeds fails-once fails permanent permanent-later retry-after snoozes slow panics",
 			"engine.Topic.Publish(data) engine.Message.Data engine.Topic.Subscribe(handler) engine.Permanent engine.Permanent(err) "+
 				"engine.RetryAfter engine.RetryAfter(err) engine.RetryAfter(delay) engine.Snooze engine.Snooze(delay)"),
+		param("ordering-keys", "none mixed", "engine.PublishOptions.OrderingKey engine.Message.OrderingKey"),
 	}, Masks: []string{"transaction=abort"}},
 	{Name: "subscribe", Weight: 5, Uses: "engine.Topic.Subscribe engine.Subscription.Options engine.Subscription.Topic engine.Event.ConsumerGroups", Params: []Param{
 		replicaParam, topicParam,
 		// Drawn options seldom fit a stored policy, so a later call can copy some or all of that.
 		param("policy", "drawn compatible stored", ""),
 		param("version", "default 1 2", "engine.SubscribeOptions.Version"),
-		param("unordered", "no yes", "engine.SubscribeOptions.Unordered"),
+		param("unordered", "no yes by-key", "engine.SubscribeOptions.Unordered engine.SubscribeOptions.OrderByKey"),
 		param("offset", "earliest latest default", "engine.SubscribeOptions.OffsetReset"),
 		param("delivery", "default at-least-once at-most-once", "engine.SubscribeOptions.Delivery"),
 		param("retries", "default none 1", "engine.SubscribeOptions.MaxRetries"),
@@ -91,7 +92,7 @@ var Kinds = []*Kind{
 	{Name: "close", Weight: 1, Uses: "engine.Engine.Close", Params: []Param{replicaParam, param("patience", "1m 100ms", "")}},
 	{Name: "wait", Weight: 2, Params: []Param{param("span", "1s 8s", "")}},
 	{Name: "misuse", Weight: 1, Params: []Param{
-		param("by", "delay delay-in-batch blank-topic empty-batch no-reason no-operator half-scope unknown-group",
+		param("by", "delay delay-in-batch blank-topic empty-batch no-reason no-operator half-scope unknown-group ordering-key",
 			"operate.Request.By operate.Request.Reason operate.Request.Validate"),
 	}},
 

@@ -56,7 +56,7 @@ func (a *actor) handler(topic string, options engine.SubscribeOptions) engine.Ha
 }
 
 func (a *actor) checkEvent(event engine.Event[payload], topic string, m message) {
-	if m.topic != topic || event.Topic != topic || !maps.Equal(event.Headers, m.Headers) {
+	if m.topic != topic || event.Topic != topic || event.OrderingKey != m.OrderingKey || !maps.Equal(event.Headers, m.Headers) {
 		a.broken("expected the handler of topic %s to get event %s as published, %+v; saw %+v", topic, event.ID, m, event)
 	}
 	if group := groupOf(a.process.Name()); event.ConsumerGroup != group || event.ConsumerGroups()[0] != group {

@@ -21,6 +21,8 @@ func (a *actor) misuse(ctx context.Context, call Call) error {
 		_, err = topic.Publish(ctx, a.engine, payload{}, engine.PublishOptions{Delay: tooLong})
 	case "delay-in-batch":
 		_, err = topic.PublishAll(ctx, a.engine, []engine.Message[payload]{{}, {}, {Delay: tooLong}})
+	case "ordering-key":
+		_, err = topic.PublishAll(ctx, a.engine, []engine.Message[payload]{{}, {OrderingKey: "\xff"}})
 	case "blank-topic":
 		_, err = engine.NewTopic[payload](" ").PublishAll(ctx, a.engine, []engine.Message[payload]{{}})
 	case "empty-batch":

@@ -13,6 +13,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
@@ -45,6 +46,21 @@ var keyPatterns = map[string][]string{
 var delayPatterns = map[string][]time.Duration{
 	"none": {0}, "short": {2 * time.Second}, "mixed": {3 * time.Second, 0, time.Second}, "long": {20 * time.Second},
 	"negative": {-time.Hour},
+}
+
+// orderingKeys has those of a call's messages, in turn. The first could be read as a field.
+var orderingKeys = []string{"$topic", "", "$topic", "customer"}
+
+// setOrderingKey also repeats the key in a header, for the invariants.
+func (m *message) setOrderingKey(key string) {
+	if key == "" {
+		return
+	}
+	if m.Headers == nil {
+		m.Headers = map[string]string{}
+	}
+	m.OrderingKey = key
+	m.Headers[protocol.OrderingKeyHeader] = key
 }
 
 func otherTopic(topic string) string { return topics[1-slices.Index(topics, topic)] }
@@ -119,6 +135,9 @@ func (a *actor) compose(ctx context.Context, call Call) (messages []engine.Messa
 			// In an update's pipeline, a text that begins with $ would be read as a field.
 			m.Headers = map[string]string{fmt.Sprint("h", m.Data.Serial): "$topic", "serial": fmt.Sprint(m.Data.Serial)}
 		}
+		if call.get("ordering-keys") == "mixed" {
+			m.setOrderingKey(orderingKeys[i%len(orderingKeys)])
+		}
 		a.messages = append(a.messages, m)
 		sent := m.Message
 		sent.Headers = maps.Clone(m.Headers) // the engine must not reach the model's copy
@@ -157,9 +176,9 @@ func (a *actor) send(ctx context.Context, topic engine.Topic[payload], form stri
 	var options []engine.PublishOptions
 	switch m := messages[0]; form {
 	case "single":
-		options = append(options, engine.PublishOptions{Headers: m.Headers, Key: m.Key, Delay: m.Delay})
+		options = append(options, engine.PublishOptions{Headers: m.Headers, Key: m.Key, Delay: m.Delay, OrderingKey: m.OrderingKey})
 	case "split-options":
-		options = append(options, engine.PublishOptions{Key: m.Key}, engine.PublishOptions{Delay: m.Delay})
+		options = append(options, engine.PublishOptions{OrderingKey: m.OrderingKey}, engine.PublishOptions{Key: m.Key}, engine.PublishOptions{Delay: m.Delay})
 		for _, name := range slices.Sorted(maps.Keys(m.Headers)) {
 			options = append(options, engine.PublishOptions{Headers: map[string]string{name: m.Headers[name]}})
 		}
@@ -253,12 +272,12 @@ func (p publication) checkDates(stored bson.D, m message) {
 	if got := time.Duration(integer(stored, "delayMs")) * time.Millisecond; got != delay {
 		p.broken("expected event %s of %q to have a delay of %v; saw %v", id, p.call, delay, got)
 	}
-	if expires := document.Has(stored, "expiresAt"); expires && !p.options().ExpireUnfinished {
+	if document.Has(stored, "expiresAt") {
 		p.broken("expected event %s of %q to have no TTL; saw %v", id, p.call, stored)
 	}
-	expires, retention := keptUntil(stored), cmp.Or(p.options().EventRetention, week)
+	expires, retention := date(stored, "keptUntil"), cmp.Or(p.options().EventRetention, week)
 	if earlier := withID(p.before, id); earlier != nil {
-		if !date(earlier, "delayedAt").Equal(date(stored, "delayedAt")) || expires.Before(keptUntil(earlier)) {
+		if !date(earlier, "delayedAt").Equal(date(stored, "delayedAt")) || expires.Before(date(earlier, "keptUntil")) {
 			p.broken("expected %q to leave event %s as it was; saw %v", p.call, id, stored)
 		}
 		return
@@ -267,10 +286,6 @@ func (p publication) checkDates(stored bson.D, m message) {
 	if retention != engine.KeepForever && expires.Before(p.began.Add(delay+retention-time.Second)) {
 		p.broken("expected event %s of %q to be kept for %v after its delay; saw it expire at %v", id, p.call, retention, expires.UTC())
 	}
-}
-
-func keptUntil(event bson.D) time.Time {
-	return cmp.Or(date(event, "keptUntil"), date(event, "expiresAt"))
 }
 
 func (p publication) checkNothingBut(ids []string) {

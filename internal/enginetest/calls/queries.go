@@ -157,18 +157,43 @@ func (a *actor) overview(ctx context.Context, call Call) error {
 	scope, before := a.wideScope(call), a.snapshot()
 	for _, stored := range a.subscriptionsIn(scope) {
 		one := scopeOf(stored)
-		want.add(one, !a.policies[one].Unordered, a.isAtMostOnce(one), isPaused(stored),
+		policy := a.policies[one]
+		want.add(one, !policy.Unordered && !policy.OrderByKey, policy.OrderByKey, a.isAtMostOnce(one), isPaused(stored),
 			before.count(one, operate.Queued, operate.Pending), before.count(one, operate.Running), before.count(one, operate.Abandoned),
 			before.count(one, operate.Retrying), before.count(one, operate.Failed), before.count(one, operate.Skipped))
+	}
+	for _, topic := range topics {
+		if one := (operate.Scope{Topic: topic}); scope.Group == "" && selects(scope, one) && a.awaitsGroup(topic) {
+			want.add(one, false, false, false, false, 0, 0, 0, 0, 0, 0)
+		}
 	}
 	if len(want.items) == 0 {
 		want.outcome = notFound
 	}
 	all, err := a.client.Overview(ctx, scope)
 	for _, t := range all {
-		got.add(t.Scope, t.Ordered, t.AtMostOnce, t.Paused, t.Queued, t.Running, t.Abandoned, t.Retrying, t.Failed, t.Skipped)
+		got.add(t.Scope, t.Ordered, t.ByKey, t.AtMostOnce, t.Paused, t.Queued, t.Running, t.Abandoned, t.Retrying, t.Failed, t.Skipped)
 	}
 	return before.compare(call, got, want, err)
+}
+
+// awaitsGroup reports whether the topic has no group, and an event that no removed group has had.
+func (r *run) awaitsGroup(topic string) bool {
+	newest := func(collection, field string) (stamp bson.Timestamp) {
+		for _, stored := range r.documents(collection) {
+			if own, _ := document.Get(stored, field).(bson.Timestamp); scopeOf(stored).Topic == topic && own.After(stamp) {
+				stamp = own
+			}
+		}
+		return stamp
+	}
+	return len(r.subscriptionsIn(operate.Scope{Topic: topic})) == 0 && newest("events", "sequence").After(newest("subscriptions", "removedAt"))
+}
+
+// mayStandStill reports whether some event is as old as the patience of Health. A stamp has whole
+// seconds.
+func (r *run) mayStandStill() bool {
+	return len(r.messages) > 0 && r.world.Now()-r.messages[0].sentAt >= time.Minute-time.Second
 }
 
 func (a *actor) backlog(ctx context.Context, call Call) error {
@@ -176,8 +201,11 @@ func (a *actor) backlog(ctx context.Context, call Call) error {
 		a.broken("expected %s to be ready without a fault; saw %v", a.process.Name(), err)
 	}
 	err := a.engine.Health(ctx)
-	if _, blocked := errors.AsType[*engine.BlockedError](err); err != nil && !blocked && !a.disturbed() {
-		a.broken("expected %s to be healthy without a fault, unless a topic is blocked; saw %v", a.process.Name(), err)
+	_, blocked := errors.AsType[*engine.BlockedError](err)
+	_, stuck := errors.AsType[*engine.StuckError](err)
+	isExpected := (blocked || stuck) && a.mayStandStill()
+	if err != nil && !isExpected && !a.disturbed() {
+		a.broken("expected %s to be healthy without a fault, unless work has waited for a minute; saw %v", a.process.Name(), err)
 	}
 	var got, want answer
 	before := a.snapshot()

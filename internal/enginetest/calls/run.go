@@ -81,6 +81,7 @@ type run struct {
 	snoozed  map[string]bool // by delivery
 	hurried  map[string]bool // events whose wait an operator may have ended
 
+	ended       sim.Ended
 	journalRead int
 	faults      int
 }
@@ -322,7 +323,8 @@ func (r *run) done() bool {
 		return false
 	}
 	for _, stored := range r.documents("deliveries") {
-		if isPending(stored) && !r.isReplaced(scopeOf(stored)) {
+		key := keyOf(stored)
+		if isPending(stored) && !r.isReplaced(key.Scope) && !r.ended.Held(r.world, key.Group, key.event) {
 			return false
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -33,6 +34,7 @@ func (a *actor) subscribeOptions(call Call) engine.SubscribeOptions {
 	o := engine.SubscribeOptions{
 		Version:         call.number("version"),
 		Unordered:       call.is("unordered"),
+		OrderByKey:      call.get("unordered") == "by-key",
 		OffsetReset:     engine.OffsetReset(withoutDefault(call.get("offset"))),
 		Delivery:        engine.Guarantee(withoutDefault(call.get("delivery"))),
 		MaxRetries:      call.number("retries"),
@@ -46,6 +48,7 @@ func (a *actor) subscribeOptions(call Call) engine.SubscribeOptions {
 		o = stored
 	case ok && call.get("policy") == "compatible":
 		o.Unordered = stored.Unordered
+		o.OrderByKey = stored.OrderByKey
 		o.Delivery = stored.Delivery
 	}
 	o.MaxConcurrency = call.number("concurrency")
@@ -56,26 +59,29 @@ func (a *actor) subscribeOptions(call Call) engine.SubscribeOptions {
 	return o
 }
 
+// defaultCap is that of every policy without a MaxRetryDelay.
+const defaultCap = time.Hour
+
 // policyOf returns the fields of the group's policy, with the documented defaults.
 func policyOf(o engine.SubscribeOptions) engine.SubscribeOptions {
 	policy := engine.SubscribeOptions{
-		Version: o.Version, Unordered: o.Unordered, OffsetReset: cmp.Or(o.OffsetReset, engine.Latest),
+		Version: o.Version, Unordered: o.Unordered, OrderByKey: o.OrderByKey, OffsetReset: cmp.Or(o.OffsetReset, engine.Latest),
 		Delivery: cmp.Or(o.Delivery, engine.AtLeastOnce), MaxRetries: max(0, cmp.Or(o.MaxRetries, 25)),
-		RetryDelay: max(0, cmp.Or(o.RetryDelay, time.Second)), RetryMultiplier: cmp.Or(o.RetryMultiplier, 2), MaxRetryDelay: o.MaxRetryDelay,
+		RetryDelay: max(0, cmp.Or(o.RetryDelay, time.Second)), RetryMultiplier: cmp.Or(o.RetryMultiplier, 2),
+		MaxRetryDelay: cmp.Or(o.MaxRetryDelay, defaultCap),
 	}
 	if o.Delivery == engine.AtMostOnce {
 		policy.MaxRetries = 0
-	} else if o.MaxRetries == 0 {
-		policy.MaxRetryDelay = cmp.Or(o.MaxRetryDelay, time.Hour)
 	}
 	return policy
 }
 
 func storedPolicy(stored bson.D) engine.SubscribeOptions {
 	multiplier, _ := document.Get(stored, "retryBackoffMultiplier").(float64)
+	delivery, byKey := strings.CutSuffix(document.Text(stored, "delivery"), "-by-key")
 	policy := engine.SubscribeOptions{
-		Version: integer(stored, "configVersion"), Unordered: document.Get(stored, "ordered") != true,
-		OffsetReset: engine.OffsetReset(document.Text(stored, "offsetReset")), Delivery: engine.Guarantee(document.Text(stored, "delivery")),
+		Version: integer(stored, "configVersion"), Unordered: document.Get(stored, "ordered") != true && !byKey, OrderByKey: byKey,
+		OffsetReset: engine.OffsetReset(document.Text(stored, "offsetReset")), Delivery: engine.Guarantee(delivery),
 		MaxRetries: integer(stored, "maxRetries"), RetryDelay: time.Duration(integer(stored, "retryDelayMs")) * time.Millisecond,
 		RetryMultiplier: multiplier,
 	}
@@ -86,6 +92,7 @@ func storedPolicy(stored bson.D) engine.SubscribeOptions {
 		policy.MaxRetries = integer(extended, "maxRetries")
 		policy.MaxRetryDelay = time.Duration(integer(extended, "maxRetryDelayMs")) * time.Millisecond
 	}
+	policy.MaxRetryDelay = cmp.Or(policy.MaxRetryDelay, defaultCap)
 	return policy
 }
 
@@ -103,7 +110,7 @@ func (a *actor) agreement(topic string, o engine.SubscribeOptions) (inForce engi
 		return o, "took-over"
 	case !exists:
 		return o, "created"
-	case was.Unordered != wanted.Unordered || was.Delivery != wanted.Delivery:
+	case was.Unordered != wanted.Unordered || was.OrderByKey != wanted.OrderByKey || was.Delivery != wanted.Delivery:
 		return stored, refused
 	case wanted.Version > was.Version:
 		return o, "upgraded"
@@ -117,7 +124,7 @@ func (a *actor) agreement(topic string, o engine.SubscribeOptions) (inForce engi
 
 func (a *actor) subscribe(ctx context.Context, call Call) error {
 	topic := call.get("topic")
-	if a.isRemoved(a.ownScope(topic)) {
+	if a.isRemoved(a.ownScope(topic)) || a.mayInheritHeldKey(topic) {
 		return nil
 	}
 	a.leave(topic)
@@ -133,6 +140,17 @@ func (a *actor) subscribe(ctx context.Context, call Call) error {
 	return nil
 }
 
+// mayInheritHeldKey reports whether the process would take over from a group in which a failure
+// holds an ordering key, or can come to hold one during the takeover. That is refused, possibly
+// after the old group was paused, which a script would never resume.
+func (a *actor) mayInheritHeldKey(topic string) bool {
+	old := operate.Scope{Group: billing, Topic: topic}
+	if a.process.Name() != successor || !a.policies[old].OrderByKey || a.subscription(a.ownScope(topic)) != nil {
+		return false
+	}
+	return a.isServed(old) || a.snapshot().count(old, operate.Failed, operate.Running, operate.Abandoned) > 0
+}
+
 // join subscribes. A refusal is no error.
 func (a *actor) join(ctx context.Context, topic string, o engine.SubscribeOptions) error {
 	key, scope := member{a.process.Name(), topic}, a.ownScope(topic)
@@ -140,7 +158,7 @@ func (a *actor) join(ctx context.Context, topic string, o engine.SubscribeOption
 	a.members[key] = m
 	inForce, outcome := a.agreement(topic, o)
 	limit := 1
-	if o.Unordered {
+	if o.Unordered || o.OrderByKey {
 		limit = cmp.Or(o.MaxConcurrency, a.engine.Options().Workers)
 	}
 	if outcome != refused { // a handler can start before Subscribe returns

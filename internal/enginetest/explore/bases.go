@@ -1,6 +1,7 @@
 package explore
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
@@ -32,7 +33,61 @@ func (b Base) Subject(bug scenarios.Bug) Subject {
 
 // Bases returns the standard bases. Most have two workers and one event, and more only where a
 // point needs it.
-func Bases() []Base {
+func Bases() []Base { return slices.Concat(deliveryBases(), keyBases(), upkeepBases()) }
+
+// keyBases reach the steps of a group that orders by key.
+func keyBases() []Base {
+	byKey := engine.SubscribeOptions{OrderByKey: true}
+	return []Base{
+		{Name: "dismissed key", Started: true, Workload: scenarios.Workload{
+			ReviewAt: 5 * time.Second, Dismisses: true, EventRetention: 3 * time.Second, Topics: []scenarios.TopicLoad{{
+				Events: 3, OrderingKeys: 1, Options: byKey, Do: scenarios.Work{FailFirst: 1, Permanent: true, Only: 1},
+			}},
+		}},
+		{
+			Name: "late event of a running key", Started: true,
+			Workload: scenarios.Workload{Publishers: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{
+				OrderingKeys: 1, Options: byKey, Do: scenarios.Work{Time: 8 * time.Second},
+			}}},
+			Plan: planOf(faults.VisibilityGap, protocol.Publish, 2*time.Second),
+		},
+	}
+}
+
+// upkeepBases reach the steps that need a wrong clock, a slow collector or an old group.
+func upkeepBases() []Base {
+	const late = protocol.DeployWindow + time.Minute
+	return []Base{
+		{
+			Name: "clock set back", Started: true,
+			Workload: scenarios.Workload{Workers: 1, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{
+				Events: 3, Together: 3, Options: engine.SubscribeOptions{Unordered: true}, Do: scenarios.Work{Time: 3 * time.Second},
+			}}},
+			Plan: planOf(faults.ClockBack, protocol.Publish, time.Minute),
+		},
+		{
+			Name: "slow collector", Started: true,
+			Workload: scenarios.Workload{
+				JoinAt: time.Second, ExpiringPublishers: true, StayFor: 10 * time.Second,
+				Topics: []scenarios.TopicLoad{{}},
+			},
+			Plan: planOf(faults.Stall, protocol.CollectExpiring, 11*time.Second),
+		},
+		{Name: "later group", Started: true, Workload: scenarios.Workload{
+			Groups: 2, DefaultStart: true, LaterGroupsAt: late, PollInterval: time.Minute, RunUntil: late,
+			PublishAt: late - 1500*time.Millisecond, Topics: []scenarios.TopicLoad{{Events: 3, Pause: time.Second}},
+		}},
+	}
+}
+
+// planOf returns a plan with one fault, before the first visit to the point.
+func planOf(kind faults.Kind, point store.Point, span time.Duration) faults.Plan {
+	return faults.Plan{Faults: []faults.Fault{{
+		Kind: kind, Process: faults.AnyProcess, Point: string(point), Position: faults.Before, Occurrence: 1, Span: span,
+	}}}
+}
+
+func deliveryBases() []Base {
 	load := func(topic scenarios.TopicLoad) scenarios.Workload {
 		return scenarios.Workload{Replicas: 2, Topics: []scenarios.TopicLoad{topic}}
 	}

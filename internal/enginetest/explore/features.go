@@ -52,6 +52,29 @@ var features = []feature{
 		write, wrote := e.Data.(*journal.Write)
 		return wrote && (write.Point == string(protocol.SkipAttempt) || write.Point == string(protocol.TopicPause))
 	}},
+	{"keys", 3, inTopics(drawOrderingKeys), wroteField("queuedKey")},
+}
+
+func drawOrderingKeys(s Source, _ *scenarios.Workload, topic *scenarios.TopicLoad) {
+	topic.OrderingKeys = between(s, 1, 2, "ordering keys")
+}
+
+// fitOrderingKeys orders the topics with keys by key, once all else is drawn. Where there is a
+// takeover, only the successor does: a group in which a failure holds a key cannot be replaced.
+func fitOrderingKeys(w *scenarios.Workload) {
+	for i := range w.Topics {
+		topic := &w.Topics[i]
+		if topic.OrderingKeys == 0 {
+			continue
+		}
+		topic.Options.Unordered = false
+		topic.Options.OrderByKey = w.ReplaceAt == 0
+		w.ReplaceTwice = false
+		w.PulseLike = false                          // Pulse is refused from such a group
+		if w.Aftermath == scenarios.ReleaseUpgrade { // and so is an earlier release
+			w.Aftermath = ""
+		}
+	}
 }
 
 func drawFeatures(s Source, w *scenarios.Workload) {

@@ -23,11 +23,13 @@ var recoveries = map[store.Point][]store.Point{
 	protocol.OrderHandoff:      {protocol.AttemptRelease, protocol.AttemptSucceed, protocol.AttemptVerify, protocol.Reap},
 	protocol.OrderLease:        {protocol.OrderRelease},
 	protocol.EventRead:         {protocol.AttemptRelease, protocol.Reap},
-	protocol.AttemptHeartbeat:  {protocol.Reap, protocol.ReapDelivery, protocol.AttemptRetry},
+	protocol.AttemptHeartbeat:  {protocol.ReapScan, protocol.Reap, protocol.ReapDelivery, protocol.AttemptRetry},
 	protocol.AttemptSucceed:    {protocol.AttemptVerify, protocol.ReconcileAttempts, protocol.DeliverySucceed, protocol.Reap},
 	protocol.AttemptFail:       {protocol.AttemptVerify, protocol.AttemptRetry, protocol.DeliveryFail},
-	protocol.DeliverySucceed:   {protocol.ReconcileAttempts, protocol.ReconcileUndated},
-	protocol.RetentionAttempts: {protocol.ReconcileUndated, protocol.RetentionDelivery},
+	protocol.DeliverySucceed:   {protocol.ReconcileAttempts, protocol.RetentionScan, protocol.KeyHeads, protocol.KeyScan},
+	protocol.RetentionAttempts: {protocol.RetentionScan, protocol.RetentionDelivery},
+	protocol.KeyHeads:          {protocol.KeyScan, protocol.AttemptCreate},
+	protocol.CollectLease:      {protocol.CollectRenew, protocol.CollectRelease},
 }
 
 // followUps returns nothing, or a fault at a step that has a recovery, followed by the same fault

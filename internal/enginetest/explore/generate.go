@@ -110,6 +110,7 @@ func DrawWorkload(s Source) scenarios.Workload {
 	case 12, 13, 14, 15:
 		drawBacklog(s, &w)
 	}
+	fitOrderingKeys(&w)
 	// Some failures show only later: a report that never comes, or history that expires too early.
 	if oneOf(s, "stay", false, hasBacklog(w), hasBacklog(w), hasBacklog(w), true) {
 		w.StayFor = 4 * w.LockTimeout
@@ -233,7 +234,10 @@ type Terrain struct {
 // kinds returns the faults of the swarm that may be injected in this terrain.
 func (t Terrain) kinds(swarm Swarm) []faults.Kind {
 	swarm.Kinds = slices.DeleteFunc(slices.Clone(swarm.Kinds), func(kind faults.Kind) bool {
-		return t.Strict && kind == faults.Delete || (t.Strict || t.Disputed) && kind == faults.DeleteSubscriptions
+		if kind == faults.DeleteSubscriptions {
+			return t.Strict || t.Disputed
+		}
+		return t.Strict && (kind == faults.Delete || kind == faults.ClockBack)
 	})
 	if len(swarm.Kinds) == 0 {
 		swarm.Kinds = []faults.Kind{faults.Crash}
@@ -347,6 +351,9 @@ func randomFault(s Source, t Terrain, swarm Swarm) faults.Fault {
 	if fault.Kind == faults.ClusterTimeJump { // with a skewed publisher, still within the legacy window
 		fault.Span = oneOf(s, "jump", 3*time.Second, time.Minute, 8*time.Minute)
 	}
+	if fault.Kind == faults.ClockBack { // two of them are still within the legacy window
+		fault.Span = oneOf(s, "set back", 3*time.Second, time.Minute, 4*time.Minute)
+	}
 	if fault.Kind == faults.SlowDatabase {
 		fault.Span = oneOf(s, "latency", 10*time.Millisecond, min(max(t.Lock/40, time.Millisecond), time.Second))
 	}
@@ -379,8 +386,8 @@ var multiReadSteps = []string{
 	string(protocol.DiscoveryScan), string(protocol.DiscoveryLate), string(protocol.DiscoveryLegacy),
 	string(protocol.DiscoveryFetch), string(protocol.DiscoveryKnown), string(protocol.DiscoveryAsk),
 	string(protocol.SubscriptionLatest), string(protocol.ReconcileScan), string(protocol.ReconcileAttempts),
-	string(protocol.ReconcileUndated), string(protocol.LeftoverScan), string(protocol.LeftoverDeliveries),
-	string(protocol.AttemptScan), string(protocol.OrderHead),
+	string(protocol.RetentionScan), string(protocol.LeftoverScan), string(protocol.LeftoverDeliveries),
+	string(protocol.AttemptScan), string(protocol.OrderHead), string(protocol.ReapScan), string(protocol.CollectScan),
 }
 
 // batchWriteSteps are the steps that can write several documents.

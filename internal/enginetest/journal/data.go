@@ -71,6 +71,8 @@ type Publication struct {
 	Topic, Event  string // the event is empty if it has no ID
 	InTransaction bool   // of the caller
 	Error         string
+	// Unknown says that the error wraps store.ErrUnknownOutcome, so the event may be stored.
+	Unknown bool `json:",omitempty"`
 }
 
 // Attempt is one call of a handler, or one guarded execution inside it.

@@ -74,7 +74,8 @@ func (p *Publication) AppendFields(line []byte) []byte {
 	line = corejournal.AppendString(line, "topic", p.Topic)
 	line = corejournal.AppendString(line, "event", p.Event)
 	line = appendFlag(line, "inTransaction", p.InTransaction)
-	return corejournal.AppendString(line, "error", p.Error)
+	line = corejournal.AppendString(line, "error", p.Error)
+	return appendFlag(line, "unknown", p.Unknown)
 }
 
 // AppendFields implements Data.

@@ -59,6 +59,15 @@ var ofAPI = []Mutant{
 		}},
 	},
 	{
+		Name: "refusal-after-lost-reply", What: "Publish reports the refusal of its second try, although the first has stored the event",
+		Caught: "I17",
+		Faults: []faults.Fault{
+			{Kind: faults.LoseReply, Process: "publisher", Point: string(protocol.Publish), Position: faults.Unanswered, Occurrence: 1},
+			inject(faults.Overload, protocol.Publish, 2, time.Second),
+		},
+		Source: []Rewrite{{`if try > 0 && `, `if try < 0 && `}},
+	},
+	{
 		Name: "expires-early", What: "events are kept for a day, whatever their publisher's EventRetention", Caught: "I10",
 		Source: []Rewrite{{`After(due, p.EventRetention)`, `After(due, min(p.EventRetention, 86_400e9))`}},
 	},

@@ -43,7 +43,7 @@ var ofDiscovery = []Mutant{
 			Replicas: 1, LegacyPublishers: 1, HistoryRetention: 2 * time.Second, StayFor: 2 * time.Minute, Topics: []scenarios.TopicLoad{{}},
 		},
 		Faults: []faults.Fault{crash(string(protocol.RetentionDelivery))},
-		Source: []Rewrite{{`case !r.isPassed(delivery):`, `case false:`}},
+		Source: []Rewrite{ignoreCursor},
 	},
 	{
 		Name: "deleted-before-the-new-stamp", What: "a delivery is deleted although its event has moved beyond the cursor", Caught: "I11",
@@ -56,14 +56,15 @@ var ofDiscovery = []Mutant{
 			{Kind: faults.LoseReply, Process: "publisher", Point: string(protocol.Publish), Position: faults.Unanswered, Occurrence: 2},
 			stall(protocol.PublishVerify, 55*time.Second),
 		},
-		Source: []Rewrite{{`delivery.Restamped = event.Sequence`, ``}}, Seeds: 30,
+		Source: []Rewrite{
+			{`if next := s.Successor;`, `at = d.EventPosition(); if next := s.Successor;`},
+			{`deadline = FastPathDeadline(event.Sequence)`, ``},
+		}, Seeds: 30,
 	},
 	{
 		Name: "history-deleted-early", What: "history is deleted after half of its retention", Caught: "I10",
 		Workload: scenarios.Workload{HistoryRetention: time.Minute, Topics: []scenarios.TopicLoad{{}}},
-		Source: []Rewrite{
-			{`lifecycle.After(finished, kept)`, `lifecycle.After(finished, kept/2)`}, {`Add(-kept(alike[0]))`, `Add(-kept(alike[0]) / 2)`},
-		},
+		Source:   []Rewrite{{`lifecycle.After(p.now, -kept)`, `lifecycle.After(p.now, -kept/2)`}},
 	},
 	{
 		Name: "expired-in-window", What: "a delivery expires while the fast path can still create it", Caught: "I5",
@@ -71,7 +72,7 @@ var ofDiscovery = []Mutant{
 			Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}},
 		},
 		Faults: []faults.Fault{jumpAhead, stall(protocol.DeliveryCreate, 5*time.Minute)},
-		Source: []Rewrite{{`lifecycle.FastPathDeadline(delivery.EventPosition().Sequence)`, `0`}},
+		Source: []Rewrite{{`if s.Policy.Audits() && !d.Legacy {`, `deadline = 0; if s.Policy.Audits() && !d.Legacy {`}},
 	},
 	{
 		Name: "expired-before-audit", What: "a delivery expires while the audit can still create it", Caught: "I5",
@@ -80,11 +81,11 @@ var ofDiscovery = []Mutant{
 			Topics: []scenarios.TopicLoad{{Options: single, Events: 2}},
 		},
 		Faults: []faults.Fault{
-			// A round of retention follows half a minute after cluster time goes on.
+			// A pass of the collector follows half a minute after cluster time goes on.
 			inject(faults.SetClock, protocol.Publish, 1, 64*time.Minute+30*time.Second),
 			inject(faults.ClusterTimeJump, protocol.Publish, 2, 64*time.Minute+30*time.Second),
 		},
-		Source: []Rewrite{{`topic.Policy.AuditDeadline(delivery.OrderKey)`, `0`}},
+		Source: []Rewrite{{`s.Policy.AuditDeadline(d.OrderKey)`, `0`}},
 	},
 	{
 		Name: "discovery-not-renewed", What: "a slow discovery pass does not renew its lease", Caught: "I19",

@@ -34,8 +34,7 @@ func mixedGroups() (all []Mutant) {
 		{protocol.AttemptClaim, "I3", two(many), nil},
 		{protocol.OrderHead, "I3", two(ordered), nil},
 		{protocol.ReconcileScan, "I3", two(atOnce), []faults.Fault{crash(string(protocol.AttemptSucceed))}},
-		{protocol.ReconcileUndated, "I3", shortRetention, leavesHistory},
-		{protocol.Reap, "I3", two(long), dies},
+		{protocol.ReapScan, "I3", two(long), dies},
 		{protocol.LeftoverScan, "I3", shortRetention, leavesLeftover},
 	} {
 		all = append(all, Mutant{
@@ -48,7 +47,7 @@ func mixedGroups() (all []Mutant) {
 	disjoint := scenarios.Workload{Replicas: 2, Partial: true, Topics: []scenarios.TopicLoad{
 		{Name: "a", Options: unordered, Events: 2, Do: long.Do}, {Name: "b", Options: unordered, Events: 2, Do: long.Do},
 	}}
-	for _, point := range []store.Point{protocol.Reap, protocol.ReconcileScan} {
+	for _, point := range []store.Point{protocol.ReapScan, protocol.ReconcileScan} {
 		injected := dies
 		if point == protocol.ReconcileScan {
 			injected = []faults.Fault{crash(string(protocol.AttemptSucceed))}
@@ -70,14 +69,6 @@ var noNotices = []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, O
 var leaderDies = []faults.Fault{{
 	Kind: faults.Crash, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate), Position: faults.Before, Occurrence: 5,
 }}
-
-// leavesHistory keeps a replica of the second group from deleting an ended delivery.
-var leavesHistory = []faults.Fault{
-	{
-		Kind: faults.Crash, Process: "shipping-worker-1", Point: string(protocol.DeliverySucceed),
-		Position: faults.After, Occurrence: 1, Span: 4 * time.Minute,
-	},
-}
 
 // leavesLeftover makes the second group create a leftover attempt, and keeps it from sweeping.
 var leavesLeftover = []faults.Fault{

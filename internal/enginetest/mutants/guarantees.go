@@ -16,7 +16,7 @@ var ofGuarantees = []Mutant{
 	{
 		Name: "first-attempt-not-repaired", What: "reconciliation does not create a missing first attempt", Caught: "I2",
 		Workload: topics(scenarios.TopicLoad{}), Faults: []faults.Fault{crash(string(protocol.DeliveryCreate))},
-		Source: []Rewrite{{`m.createFirstAttempts(ctx, unattempted)`, `m.createFirstAttempts(ctx, unattempted[:0])`}},
+		Source: []Rewrite{{`slices.DeleteFunc(unattempted,`, `slices.DeleteFunc(unattempted[:0],`}},
 	},
 	{
 		Name: "discovery-not-resumed", What: "the discovery lease of a dead process is never taken over", Caught: "I2",

@@ -106,11 +106,20 @@ var ofLeases = []Mutant{
 	{
 		Name: "heartbeats-slow-down", What: "heartbeats back off after a failure until the lease is lost", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 2 * time.Minute}}),
-		Source:   []Rewrite{{`next = min(next, last)`, `interval *= 3; next = x.Now() + interval`}},
+		Source:   []Rewrite{{`x.nextHeartbeat(x.LockTimeout / 20)`, `x.Now() + x.LockTimeout`}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
 			Position: faults.Before, Occurrence: 1,
 		}},
+	},
+	{
+		Name: "heartbeat-without-reserve", What: "under an older ordering lease, one silent heartbeat leaves no time for the next",
+		Caught: "I14",
+		Workload: scenarios.Workload{JoinAt: time.Second, Topics: []scenarios.TopicLoad{{
+			Events: 2, Together: 2, Do: scenarios.Work{Time: 9 * time.Second, Later: 40 * time.Second},
+		}}},
+		Faults: []faults.Fault{stall(protocol.OrderHeartbeat, 2*time.Minute)},
+		Source: []Rewrite{{`x.deadline - x.LockTimeout/4 - interval/2`, `x.deadline - interval/2`}},
 	},
 	{
 		Name: "claim-takes-locked", What: "the claim does not check whether the attempt is leased", Caught: "I3",
@@ -120,7 +129,7 @@ var ofLeases = []Mutant{
 	{
 		Name: "reap-takes-live", What: "the reaper does not check whether the lease has expired", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 10 * time.Second}}),
-		Command:  at(withoutFilter("$expr"), protocol.Reap),
+		Command:  at(withoutFilter("$expr"), protocol.ReapScan, protocol.Reap),
 	},
 	{
 		Name: "start-unchecked", What: "a handler starts without a last check of the lease", Caught: "I3",
@@ -155,7 +164,10 @@ var ofLeases = []Mutant{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.CursorSettle),
 			Position: faults.Before, Occurrence: 1, Span: 40 * time.Second,
 		}},
-		Source: []Rewrite{{`bson.A{allowed, value,`, `bson.A{bson.D{is("$or", bson.A{true, allowed})}, value,`}},
+		Source: []Rewrite{{
+			`append(fields, is(field, bson.D{is("$cond", bson.A{allowed,`,
+			`append(fields, is(field, bson.D{is("$cond", bson.A{bson.D{is("$or", bson.A{true, allowed})},`,
+		}},
 	},
 	{
 		Name: "discovery-lease-taken", What: "a discovery lease is taken although another holds it", Caught: "I3",
@@ -199,12 +211,6 @@ var ofLeases = []Mutant{
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 36 * time.Second, Stubborn: true}}),
 		Faults:   scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Before, 2*time.Minute),
 		Command:  at(withoutFilter("status"), protocol.AttemptSucceed, protocol.AttemptFail),
-	},
-	{
-		Name: "dated-as-failed", What: "the attempts that get a leftover's expiry are marked as failed, also one that succeeded",
-		Caught:   "I4",
-		Workload: scenarios.Workload{Replicas: 3}, Faults: reapsLate,
-		Source: []Rewrite{{`set(is("expiresAt", at))`, `set(is("expiresAt", at), is("status", Error))`}},
 	},
 	{
 		Name: "policy-with-retries",
@@ -275,7 +281,7 @@ var ofLeases = []Mutant{
 			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate),
 			Position: faults.After, Occurrence: 1, Span: 150 * time.Second,
 		}},
-		Source: []Rewrite{{`valueBefore("$$NOW", FastPathDeadline(stamp))`, `"$$NOW"`}},
+		Source: []Rewrite{{`ValueBefore("$$NOW", FastPathDeadline(stamp))`, `"$$NOW"`}},
 	},
 	{
 		Name: "heartbeat-believed",

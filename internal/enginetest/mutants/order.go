@@ -160,6 +160,14 @@ var ofOrder = []Mutant{
 		Swallow: func(c store.Command) (store.Reply, bool) { return store.Reply{}, c.Point == protocol.Reap },
 	},
 	{
+		Name: "never-redated", What: "an attempt without a delay waits for a date from before the clock was set back", Caught: "I8",
+		Workload: scenarios.Workload{Workers: 1, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{
+			Events: 3, Together: 3, Options: unordered, Do: scenarios.Work{Time: 3 * time.Second},
+		}}},
+		Faults:  []faults.Fault{inject(faults.ClockBack, protocol.Publish, 1, 10*time.Minute)},
+		Swallow: dropStep(protocol.AttemptRedate),
+	},
+	{
 		Name: "order-lease-kept", What: "the ordering lease is not released after an event", Caught: "I8",
 		Workload: topics(scenarios.TopicLoad{Events: 2}), Seeds: 20,
 		Swallow: func(c store.Command) (store.Reply, bool) {

@@ -17,7 +17,7 @@ import (
 var ofOutcomes = []Mutant{
 	{
 		Name: "cursor-left-behind",
-		What: "the cursor stays in front of an event that is gone, and its delivery is kept for ever", Caught: "I10",
+		What: "a delivery waits for ever until the cursor passes an event that is gone", Caught: "I10",
 		Faults: []faults.Fault{
 			{
 				Kind: faults.Delete, Process: faults.AnyProcess, Point: string(protocol.DeliverySucceed),
@@ -26,7 +26,7 @@ var ofOutcomes = []Mutant{
 			crash(string(protocol.DeliverySucceed)),
 		},
 		Workload: scenarios.Workload{HistoryRetention: 2 * time.Second, CloseAt: 5 * time.Minute},
-		Source:   []Rewrite{{`r.leadCursorPast(r.unpassed)`, ``}},
+		Source:   []Rewrite{awaitCursorOfDeleted},
 	},
 	{
 		Name: "expiry-with-attempt", What: "a failed attempt gets its expiry date while its delivery is pending", Caught: "I10",
@@ -40,21 +40,14 @@ var ofOutcomes = []Mutant{
 	{
 		Name: "retention-doubled", What: "history is kept for far longer than the options say", Caught: "I10",
 		Workload: scenarios.Workload{HistoryRetention: time.Minute},
-		Source:   []Rewrite{{`lifecycle.After(finished, kept)`, `lifecycle.After(finished, 3*kept)`}},
-	},
-	{
-		Name: "dated-by-the-lost",
-		What: "a lost attempt that ends late sets the expiry of its delivery's attempts from its own end", Caught: "I10",
-		Workload: scenarios.Workload{Replicas: 3},
-		Faults:   reapsLate,
-		Source:   []Rewrite{{`if delivery.ID == "" {`, `if true {`}},
+		Source:   []Rewrite{{`lifecycle.After(p.now, -kept)`, `lifecycle.After(p.now, -3*kept)`}},
 	},
 	{
 		Name: "retention-swapped", What: "the delivery is deleted before its attempts are", Caught: "I10",
 		Workload: scenarios.Workload{HistoryRetention: 2 * time.Second},
 		Source: []Rewrite{
-			{`commands.DeleteAttempts(`, `commands.DeleteDeliveries(`},
-			{`commands.DeleteDeliveries(`, `commands.DeleteAttempts(`},
+			{`Commands.DeleteAttempts(`, `Commands.DeleteDeliveries(`},
+			{`Commands.DeleteDeliveries(`, `Commands.DeleteAttempts(`},
 		},
 	},
 	{
@@ -81,7 +74,7 @@ var ofOutcomes = []Mutant{
 				Position: faults.Before, Occurrence: 1, Span: 5 * time.Second,
 			},
 		},
-		Source: []Rewrite{{`feed.Cursor.Passed(delivery.EventPosition())`, `feed != nil`}},
+		Source: []Rewrite{ignoreCursor},
 	},
 	{
 		Name: "close-without-drain", What: "Close returns while handlers run", Caught: "I13",
@@ -170,7 +163,7 @@ var ofOutcomes = []Mutant{
 		Faults: []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
 		Source: []Rewrite{
 			{`fresh := e.Now()`, `fresh := true || e.Now()`},
-			{`min(x.Now()+interval, x.deadline-interval/2)`, `x.Now() + interval`},
+			{`x.nextHeartbeat(0)`, `x.Now() + x.LockTimeout/3`},
 		},
 	},
 	{
@@ -181,6 +174,14 @@ var ofOutcomes = []Mutant{
 			wrong := replaced(set, "durationMs", bson.D{{Key: "$subtract", Value: bson.A{"$$NOW", "$createdAt"}}})
 			return withPipeline(c, append([]bson.D{{{Key: "$set", Value: wrong}}}, c.Pipeline[1:]...)...)
 		}, protocol.AttemptSucceed),
+	},
+	{
+		Name: "jitter-beyond-cap", What: "the jitter lengthens a backoff beyond MaxRetryDelay", Caught: "I6",
+		Workload: topics(scenarios.TopicLoad{
+			Options: engine.SubscribeOptions{MaxRetries: 6, RetryDelay: 10 * time.Second, MaxRetryDelay: 10 * time.Second},
+			Do:      scenarios.Work{FailFirst: 6},
+		}),
+		Source: []Rewrite{{`factor*spread, float64(p.MaxDelay))`, `factor, float64(p.MaxDelay)) * spread`}},
 	},
 	{
 		Name: "give-up-early", What: "the last retry is not made", Caught: "I6",
@@ -198,7 +199,7 @@ var ofOutcomes = []Mutant{
 		Name: "second-replica-fails", What: "a replica that creates the subscription at the same time as another fails",
 		Caught:   "I14",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
-		Source:   []Rewrite{{`now)); err != nil && !store.IsDuplicateKey(err) {`, `now)); err != nil {`}},
+		Source:   []Rewrite{{"case !store.IsDuplicateKey(err):\n\t\treturn created", `default: return created`}},
 	},
 	{
 		Name: "fenced-out-in-silence",
@@ -276,9 +277,3 @@ var ofOutcomes = []Mutant{
 		}},
 	},
 }
-
-// reapsLate makes a reaper learn of its attempt only after the retry has succeeded.
-var reapsLate = []faults.Fault{crash(protocol.HandlerStart), {
-	Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.Reap),
-	Position: faults.Unanswered, Occurrence: 28, Span: time.Minute,
-}}

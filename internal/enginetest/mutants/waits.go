@@ -59,6 +59,7 @@ func Waits() []Wait {
 		},
 		{"a group that is down", overWeeks(later, plain), once(faults.Crash, "worker-1", protocol.ReconcileScan), "success", longWait},
 		{"a group that starts after its publisher", overWeeks(scenarios.Workload{JoinAt: day}, plain), nil, "success", day},
+		{"a topic without a group", overWeeks(scenarios.Workload{JoinAt: longWait}, plain), nil, "success", longWait},
 		{"a failure that is retried", overWeeks(scenarios.Workload{ReviewAt: longWait}, failing), nil, "success", longWait},
 		{"a failure that is dismissed", overWeeks(scenarios.Workload{ReviewAt: longWait, Dismisses: true}, failing), nil, "error", 0},
 		{

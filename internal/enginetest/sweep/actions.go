@@ -37,7 +37,7 @@ func (l *load) spanOf(action faults.Kind) time.Duration {
 // takesActions is false for a load that calls the API at times of its own, as small ones do.
 func (l *load) takesActions() bool {
 	w := l.Workload
-	return w.ReplaceAt+w.OperateAt+w.ReviewAt+w.RollAt+w.LeaveAt == 0 && !w.Audit && l.lease() >= lease && !l.isSmall()
+	return w.ReplaceAt+w.OperateAt+w.ReviewAt+w.RollAt+w.LeaveAt+w.LaterGroupsAt == 0 && !w.Audit && l.lease() >= lease && !l.isSmall()
 }
 
 // suits reports whether an action has something to do in the load, and is safe there.
@@ -46,7 +46,9 @@ func (l *load) suits(kind faults.Kind) bool {
 	switch kind {
 	case faults.RetryEvents:
 		return keepsHistory && len(l.Workload.Topics) > 0 && l.topic().Do.FailFirst > 0
-	case faults.TakeOver, faults.SkipEvent:
+	case faults.TakeOver: // it is refused while a failure holds a key
+		return keepsHistory && !l.byKey()
+	case faults.SkipEvent:
 		return keepsHistory
 	}
 	return true

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
@@ -92,6 +93,13 @@ func (f *finished) children(v visit, writes []write) (all []*node) {
 	return all
 }
 
+// datingSteps begin a stage of an event or a lease, and store its date. An overload and a wrong
+// clock cover all commands that follow, so they need not begin at each step.
+var datingSteps = []store.Point{
+	protocol.Publish, protocol.DiscoveryLease, protocol.AttemptClaim, protocol.OrderClaim, protocol.AttemptFail,
+	protocol.CollectLease,
+}
+
 // faultsAt lists the faults to try at a visit.
 func (l *load) faultsAt(v *visit) (list []streak) {
 	add := func(kind faults.Kind, position faults.Position, span time.Duration) {
@@ -124,6 +132,10 @@ func (l *load) faultsAt(v *visit) (list []streak) {
 		add(faults.Crash, faults.After, l.downtime())
 		add(faults.Refuse, faults.Before, lease*3/2)
 		add(faults.Freeze, faults.Before, longestDelay)
+	}
+	if v.site.matched && slices.Contains(datingSteps, store.Point(v.Point)) {
+		add(faults.Overload, faults.Before, lease*3/2)
+		add(faults.ClockBack, faults.Before, time.Minute)
 	}
 	if !writes && v.site.matched {
 		add(faults.Stall, faults.Unanswered, longestDelay) // the task then acts on stale documents

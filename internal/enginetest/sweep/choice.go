@@ -58,10 +58,11 @@ func (a aim) firstTries() int {
 }
 
 // A context has what decides most about a fault's consequences. A single replica has nobody to
-// repair what it has left, and ordered topics have code of their own.
+// repair what it has left, and each order has code of its own.
 type context struct {
 	site             site
-	alone, unordered bool
+	alone            bool
+	unordered, byKey bool
 	restartsLate     bool
 	earlierFault     faults.Kind
 }
@@ -71,6 +72,7 @@ func (n *node) context() context {
 		site:         n.visit.site,
 		alone:        n.load.Workload.Replicas <= 1,
 		unordered:    n.load.unordered(),
+		byKey:        n.load.byKey(),
 		restartsLate: n.load.restartsLate && n.fault.Kind == faults.Crash,
 		earlierFault: n.parent.fault.Kind,
 	}

@@ -25,11 +25,32 @@ func collectMany(l *load) {
 	l.shrink(sizes.CollectPage)
 }
 
-// collectorLoads reach the collector's commands for what has a TTL, and an operator's dismissal.
+// protectMany has pages of events with a TTL, and then pages of history to delete.
+func protectMany(l *load) {
+	l.Workload.ExpiringPublishers = true
+	l.Workload.HistoryRetention = 2 * time.Second
+	l.shrink(sizes.ProtectPage, sizes.ExpiryPage)
+}
+
+// collectorLoads reach the collector's commands for what has a TTL, for the options of groups, and
+// for an operator's dismissal.
 func collectorLoads(seed uint64) (all []*load) {
 	for number, configure := range []func(*load){
 		func(l *load) { l.Workload.ExpiringPublishers = true },
-		func(l *load) { l.Workload.DefaultStart = true },
+		func(l *load) {
+			l.Workload.DefaultStart = true
+			l.Workload.Groups = 2
+			l.Workload.LaterGroupsAt = 2 * time.Second
+			l.Workload.GroupRetention = lease
+		},
+		func(l *load) { // the event is deleted while its group is down, which then reports the gap
+			l.Workload.ExpireUnfinished = true
+			l.Workload.PublishAt = 2 * time.Second
+			l.Plan.Faults = append(l.Plan.Faults, faults.Fault{
+				Kind: faults.Crash, Process: "worker-1", Point: string(protocol.ReconcileScan), Position: faults.After,
+				Occurrence: 1, Span: 3 * lease,
+			})
+		},
 		func(l *load) {
 			l.Workload.ReviewAt = lease
 			l.Workload.Dismisses = true
@@ -55,13 +76,13 @@ func collectorLoads(seed uint64) (all []*load) {
 }
 
 // retiredLoads leave a group without a replica before its cursor has passed its events. Within
-// three polls a publisher's collector deletes the events, moves the cursor and deletes the history.
+// three polls a publisher's collector deletes the events, and then the history.
 func retiredLoads(seed uint64) (all []*load) {
-	const longPoll = protocol.SettledAfter/2 + time.Hour
+	const longPoll = 2 * time.Hour
 	retire := func(l *load) {
 		l.Workload.Replicas, l.Workload.Deploy, l.Workload.RollAt = 2, true, 2*time.Second
 	}
-	// The only replica comes back during a review.
+	// The only replica comes back during a pass.
 	returnAt := func(review time.Duration) func(*load) {
 		return func(l *load) {
 			l.Plan.Faults = append(l.Plan.Faults, faults.Fault{

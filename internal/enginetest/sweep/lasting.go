@@ -65,9 +65,9 @@ func lastingLoads(seed uint64) (all []*load) {
 }
 
 // isPeriodic reports whether the visit is of a task that exists only for periodic work, or of a
-// collector that may review history.
+// collector after its first pass.
 func (v *visit) isPeriodic() bool {
-	return v.site.task == "audit" || v.site.task == "indexes" || v.site.task == "collector" && v.Time >= protocol.HistoryReview
+	return v.site.task == "audit" || v.site.task == "indexes" || (v.site.task == "collector" && v.Time >= protocol.CollectInterval)
 }
 
 // leavesToOthers divides the steps between the lasting loads and the short ones. The coordinator

@@ -51,6 +51,8 @@ func (l *load) topic() *scenarios.TopicLoad { return &l.Workload.Topics[0] }
 
 func (l *load) unordered() bool { return len(l.Workload.Topics) > 0 && l.topic().Options.Unordered }
 
+func (l *load) byKey() bool { return len(l.Workload.Topics) > 0 && l.topic().Options.OrderByKey }
+
 func (l *load) atMostOnce() bool {
 	return slices.ContainsFunc(l.Workload.Topics, func(topic scenarios.TopicLoad) bool {
 		return topic.Options.Delivery == engine.AtMostOnce
@@ -140,6 +142,7 @@ var drawn = []setting{
 	feature(16, func(l *load) { l.Workload.Guard = scenarios.Redis }),
 	{{28, nil}, {1, upgrade}, {1, rollBack}}, // deploys that take longer than an action
 	feature(10, retainBriefly),
+	{{8, nil}, {3, orderByKey}, {1, giveOrderingKeys}},
 }
 
 // combinations counts those of the settings.
@@ -160,15 +163,18 @@ func loadsOf(seed uint64) (all []*load) {
 		collectorLoads(seed), retiredLoads(seed))
 }
 
-// neededBases reach the steps that no drawn load does: the user's queries, and the review of an
-// event that waits beyond its retention.
-var neededBases = []string{"audit", "snooze", "long backoff"}
+// neededBases reach the steps that no drawn load does: the user's queries, the review of an
+// event that waits beyond its retention, and the rare steps of keys and of upkeep.
+var neededBases = []string{
+	"audit", "snooze", "long backoff",
+	"dismissed key", "late event of a running key", "clock set back", "slow collector", "later group",
+}
 
 // fixedLoads returns the neededBases.
 func fixedLoads(seed uint64) (all []*load) {
 	for _, base := range explore.Bases() {
 		if slices.Contains(neededBases, base.Name) {
-			base.Workload.CloseAt = closeAt
+			base.Workload.CloseAt = base.Workload.LaterGroupsAt + closeAt
 			all = append(all, &load{Case: explore.Case{Workload: base.Workload, Plan: base.Plan, Seed: seed}})
 		}
 	}
@@ -218,6 +224,20 @@ func (l *load) configure(random *rand.Rand, combined []setting, combination int,
 	for _, s := range others {
 		choose(s, random.IntN(len(s.lots())))
 	}
+}
+
+// giveOrderingKeys makes the successor of an ordered group order by key.
+func giveOrderingKeys(l *load) { l.topic().OrderingKeys = max(1, l.topic().OrderingKeys) }
+
+// orderByKey replaces the load's order. With a takeover it does so in the successor, since a group
+// in which a failure holds a key cannot be replaced.
+func orderByKey(l *load) {
+	if l.Workload.PulseLike { // Pulse is refused from such a group
+		return
+	}
+	giveOrderingKeys(l)
+	l.topic().Options.Unordered = false
+	l.topic().Options.OrderByKey = l.Workload.ReplaceAt == 0
 }
 
 func inARow(l *load) {

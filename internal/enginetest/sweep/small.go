@@ -37,12 +37,15 @@ var pileUps = []setting{
 		{1, removeCopies},
 		{2, awaitAudit},
 		{1, collectMany},
+		{1, protectMany},
+		{1, manyKeys},
 	},
 }
 
 var drawnWithSizes = []setting{
 	feature(2, func(l *load) { l.aimsAtLastVisit = true }),
 	feature(2, func(l *load) { l.restartsLate = true }),
+	feature(5, orderByKey),
 }
 
 func smallLoads(seed uint64) (all []*load) {
@@ -135,6 +138,15 @@ func (l *load) inAnyProcess(kind faults.Kind, point string, occurrence int, span
 	l.Plan.Faults = append(l.Plan.Faults, faults.Fault{
 		Kind: kind, Process: faults.AnyProcess, Point: point, Position: faults.Before, Occurrence: occurrence, Span: span,
 	})
+}
+
+// manyKeys has three queues that outlast a poll, of which an operator skips and retries some events.
+func manyKeys(l *load) {
+	l.shrink(sizes.KeyPage)
+	l.Workload.OperateAt = 2 * time.Second
+	l.topic().OrderingKeys = 2
+	l.topic().Do.Time = poll
+	orderByKey(l)
 }
 
 func withoutOrderKeys(l *load) {

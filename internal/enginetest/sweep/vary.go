@@ -60,7 +60,7 @@ var crowding = []func(random *rand.Rand, l *load){
 	func(_ *rand.Rand, l *load) { l.Workload.Replicas = max(2, l.Workload.Replicas) },
 	func(_ *rand.Rand, l *load) { l.Workload.Groups = 2 },
 	func(_ *rand.Rand, l *load) { l.Workload.Keyed = !l.Workload.Keyed },
-	func(_ *rand.Rand, l *load) { l.topic().Options.Unordered = !l.topic().Options.Unordered },
+	func(_ *rand.Rand, l *load) { l.topic().Options.Unordered = !l.unordered() && !l.byKey() },
 	func(_ *rand.Rand, l *load) { dropNotifications(l) },
 	func(_ *rand.Rand, l *load) { l.Workload.Partial = !l.Workload.Partial && l.Workload.RollAt == 0 },
 	func(_ *rand.Rand, l *load) { l.Workload.Latest = l.Workload.ReplaceAt == 0 },
@@ -77,7 +77,9 @@ var moments = []time.Duration{0, 700 * time.Millisecond, poll, 8 * time.Second}
 // mixLegacyEvents keeps clear of what loses such events by design: a clock or a delay beyond the
 // legacy window, and an expiry before the next scan for them.
 func mixLegacyEvents(_ *rand.Rand, l *load) {
-	movesClock := func(f faults.Fault) bool { return f.Kind == faults.SetClock || f.Kind == faults.ClusterTimeJump }
+	movesClock := func(f faults.Fault) bool {
+		return f.Kind == faults.SetClock || f.Kind == faults.ClusterTimeJump || f.Kind == faults.ClockBack
+	}
 	if l.Workload.LegacyWindow > 0 || l.Workload.EventRetention > 0 || l.Workload.Upgrade || l.Workload.Surge || slices.ContainsFunc(l.Plan.Faults, movesClock) {
 		return
 	}

@@ -36,7 +36,7 @@ func lateLoads(seed uint64) (all []*load) {
 		// With few events in the window, each scan would begin at the cursor and find the late one.
 		l.Workload.Sizes = map[string]int{string(sizes.SeenEvents): 1}
 		l.topic().Events = eventsOfEach
-		l.configure(random, lateEvents, number, nil)
+		l.configure(random, lateEvents, number, []setting{feature(3, orderByKey)})
 		all = append(all, l)
 	}
 	return all

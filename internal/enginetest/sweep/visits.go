@@ -155,7 +155,8 @@ func (v *visit) landings(writes []write) (all []landing) {
 func movesOn(point string) bool {
 	switch store.Point(point) {
 	case protocol.AttemptHeartbeat, protocol.OrderHeartbeat, protocol.DiscoveryRenew, protocol.DiscoveryMark,
-		protocol.DiscoveryRelease, protocol.OrderRelease, protocol.RetentionAttempts:
+		protocol.DiscoveryRelease, protocol.OrderRelease, protocol.RetentionAttempts,
+		protocol.CollectLease, protocol.CollectRenew, protocol.CollectRelease:
 		return false
 	}
 	return true

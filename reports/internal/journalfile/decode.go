@@ -38,6 +38,7 @@ type fields struct {
 	Group, Prefix, Topic, Event, Delivery, Claim, Token, Store, Text, Result    string
 
 	Latest, InTransaction, InShutdown, Row, Abandoned bool
+	Unknown                                           bool
 	Arguments, Reply, Topics                          []string
 	Tasks                                             []int
 	Fault                                             faults.Fault
@@ -140,7 +141,7 @@ func (f *fields) data(kind journal.Kind) journal.Data {
 	case journal.Published:
 		return &journal.Publication{
 			Topic: f.Topic, Event: f.Event, InTransaction: f.InTransaction,
-			Error: f.Error,
+			Error: f.Error, Unknown: f.Unknown,
 		}
 	case journal.HandlerStarted, journal.HandlerEnded, journal.HandlerCancelled:
 		return f.attempt(nil)

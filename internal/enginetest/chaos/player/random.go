@@ -96,7 +96,8 @@ var rarePoints = []store.Point{
 	protocol.SubscriptionCreate, protocol.SubscriptionReplace, protocol.DiscoveryMark,
 	protocol.AttemptRelease, protocol.DeliveryFail, protocol.LeftoverEnd,
 	protocol.EventKeep, protocol.AttemptSnooze, protocol.SubscriptionRetire, protocol.SubscriptionInherit,
-	protocol.RetentionReview,
+	protocol.CollectLease, protocol.CollectRenew, protocol.CollectRelease, protocol.CollectGap,
+	protocol.SubscriptionStart, protocol.DiscoveryKeep, protocol.AttemptRedate, protocol.KeyDequeue, protocol.KeyYield,
 }
 
 // injectionPoints returns the steady-state points at which a kind of fault can be injected.

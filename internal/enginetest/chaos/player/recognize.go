@@ -20,7 +20,6 @@ const (
 	deliveryRead  store.Point = "delivery.read"
 	deliveryTouch store.Point = "delivery.touch" // sets only updatedAt
 	attemptKeep   store.Point = "attempt.keep"   // removes the expiry of a failed attempt
-	reapScan      store.Point = "reap.scan"
 )
 
 // signature describes the commands of a step by traits that they all have. See traitsOf.
@@ -64,15 +63,25 @@ var signatures = map[string][]signature{
 		{protocol.DiscoveryRelease, "unset:discoveryLockToken"},
 		{protocol.DiscoveryMark, "set:discoveredAt"},
 		{protocol.DiscoveryMark, "set:auditSequence"},
-		{protocol.RetentionReview, "set:historyReviewAt"},
+		{protocol.DiscoveryMark, "set:undiscovered.foundBy"},
+		{protocol.CollectGap, "set:undiscovered"},
+		{protocol.CollectGap, "set:expiringAt"},
+	},
+	"coordination": {
+		{protocol.CollectLease, "set:lockToken"},
+		{protocol.CollectRenew, "set:lockedUntil"},
+		{protocol.CollectRelease, "unset:lockToken"},
+		{protocol.SubscriptionGroups, "reads"},
+		{protocol.SubscriptionStart, "creates"},
 	},
 	"deliveries": {
 		{protocol.DeliveryCreate, "creates"},
 		{protocol.DeliverySucceed, "set:status=success"},
 		{protocol.DeliveryFail, "set:status=error"},
+		{protocol.KeyDequeue, "unset:queuedKey"},
 		{protocol.RetentionDelivery, "set:expiresAt"},
 		{protocol.RetentionDelivery, "deletes"},
-		{protocol.ReconcileUndated, "reads where:updatedAt"},
+		{protocol.RetentionScan, "reads where:updatedAt"},
 		{deliveryTouch, "only:updatedAt"},
 		{protocol.EventRead, "reads where:_id stage:$unionWith"},
 		{protocol.ReconcileAttempts, "reads where:_id stage:$lookup"},
@@ -92,17 +101,19 @@ var signatures = map[string][]signature{
 		{protocol.AttemptSucceed, "set:status=success"},
 		{protocol.Reap, "set:status=error where:lockedUntil"},
 		{protocol.AttemptFail, "set:status=error equal:lockToken"},
+		{protocol.Reap, "set:status=error where:$expr where:lockToken"},
 		{protocol.LeftoverEnd, "set:status=error where:$expr"},
 		{protocol.AttemptFail, "set:status=error"},
 		{protocol.AttemptHeartbeat, "set:lockedUntil"},
 		{protocol.AttemptSnooze, "unset:lockToken set:nextAttemptAt"},
 		{protocol.AttemptRelease, "unset:lockToken"},
+		{protocol.AttemptRedate, "only:nextAttemptAt"},
 		{protocol.RetentionAttempts, "set:expiresAt"},
 		{protocol.RetentionAttempts, "deletes"},
 		{attemptKeep, "unset:expiresAt"},
 		{protocol.EventRead, "reads where:deliveryId stage:$unionWith"},
 		{protocol.AttemptVerify, "reads equal:_id equal:lockToken"},
-		{reapScan, "reads where:lockedUntil"},
+		{protocol.ReapScan, "reads where:lockedUntil"},
 		{protocol.ReconcileAttempts, "reads where:deliveryId"},
 		{protocol.AttemptScan, "reads where:topic"},
 		{protocol.AttemptRead, "reads"},

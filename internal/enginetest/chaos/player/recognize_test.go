@@ -36,6 +36,7 @@ func TestEveryWriteOfTheEngineIsRecognizedWithoutItsComment(t *testing.T) {
 	// These create no document, or are the same command as another step.
 	alike := map[store.Point]store.Point{
 		protocol.CreateCollection: "", protocol.CreateIndexes: "", protocol.SubscriptionInherit: protocol.DeliveryCreate,
+		protocol.DiscoveryKeep: protocol.EventKeep, protocol.KeyYield: protocol.AttemptSnooze,
 	}
 	for _, step := range protocol.Steps() {
 		if !step.Write && !slices.Contains([]store.Point{protocol.EventRead, protocol.AttemptVerify, protocol.SubscriptionFind}, step.Point) {
@@ -74,7 +75,7 @@ func TestCommandsInTheFormOfPulseAreNamed(t *testing.T) {
 		`{"find": "p.events", "filter": {"_id": "e"}}`:                                                                                     protocol.EventRead,
 		`{"insert": "p.history", "documents": [{"attempt": 1, "status": "pending"}]}`:                                                      protocol.AttemptCreate,
 		`{"insert": "p.history", "documents": [{"attempt": 2, "status": "pending"}]}`:                                                      protocol.AttemptRetry,
-		`{"find": "p.history", "filter": {"topic": "t", "lockedUntil": {"$lte": 1}}}`:                                                      reapScan,
+		`{"find": "p.history", "filter": {"topic": "t", "lockedUntil": {"$lte": 1}}}`:                                                      protocol.ReapScan,
 		`{"findAndModify": "p.history", "query": {"_id": "a"}, "update": {"$set": {"lockToken": "t", "lockedUntil": 1}}}`:                  protocol.OrderClaim,
 		`{"findAndModify": "p.history", "query": {"_id": "a", "lockToken": "t"}, "update": {"$set": {"status": "error"}}}`:                 protocol.AttemptFail,
 		`{"findAndModify": "p.history", "query": {"lockToken": "t", "lockedUntil": {"$lte": 1}}, "update": {"$set": {"status": "error"}}}`: protocol.Reap,

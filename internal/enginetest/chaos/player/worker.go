@@ -317,6 +317,7 @@ func (w *worker) Unsubscribed(group, topic string) {
 func (w *worker) Published(p observe.Publication, err error) {
 	_ = w.reportEvent("", journal.Published, &journal.Publication{
 		Topic: p.Topic, Event: p.Event, InTransaction: p.InTransaction, Error: errorText(err),
+		Unknown: errors.Is(err, store.ErrUnknownOutcome),
 	})
 }
 
