@@ -43,6 +43,9 @@ func batchSteps(topic scenarios.TopicLoad) []store.Point {
 	switch {
 	case topic.Do.Stubborn:
 		return []store.Point{protocol.AttemptHeartbeat, protocol.AttemptHeartbeat, protocol.AttemptSucceed}
+	case topic.Options.OrderByKey:
+		return slices.Concat(slices.Repeat([]store.Point{protocol.AttemptCreate, protocol.DeliverySucceed}, 4),
+			[]store.Point{protocol.KeyHeads, protocol.AttemptClaim, protocol.EventRead, protocol.AttemptSucceed})
 	case topic.Options.Unordered:
 		return slices.Concat(slices.Repeat([]store.Point{protocol.AttemptClaim, protocol.AttemptSucceed}, 4),
 			[]store.Point{protocol.AttemptScan, protocol.EventRead, protocol.AttemptRead, protocol.DeliverySucceed})
