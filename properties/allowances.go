@@ -82,9 +82,6 @@ type allowances struct {
 // clockStep is a time in which the database's clock is ahead, and after which it is set back.
 type clockStep struct{ from, until, by time.Duration }
 
-// clockAheadFor is how long faults.ClockBack leaves the clock ahead.
-const clockAheadFor = 2 * time.Second
-
 func (s *State) faultInjected(event *journal.Event, fault *journal.Fault) {
 	d := disturbance{process: event.Process, harm: lostLeases, from: event.Time, until: event.Time + fault.Span}
 	if known, ok := harms[fault.Kind]; ok {
@@ -103,7 +100,7 @@ func (s *State) faultInjected(event *journal.Event, fault *journal.Fault) {
 	case faults.Drift:
 		s.drift[event.Process] = max(s.drift[event.Process], span.Abs())
 	case faults.ClockBack:
-		d.until = d.from + clockAheadFor
+		d.until = d.from + faults.ClockBackAfter
 		s.ahead = append(s.ahead, clockStep{d.from, d.until, span})
 		s.setBack += span
 		s.jump, s.jumpedTo = max(s.jump, span), max(s.jumpedTo, d.until+span)

@@ -18,6 +18,7 @@ import (
 
 // notDrawn has the reason for each part of the API that the generated calls leave out.
 var notDrawn = map[string]string{
+	"engine.StuckError.Error":            "it only formats the error of Health",
 	"engine.Options.Store":               "the simulation supplies it",
 	"engine.Options.Host":                "the simulation supplies it",
 	"engine.Options.OnError":             "the simulation supplies it, and I18 judges what it gets",

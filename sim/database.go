@@ -103,9 +103,11 @@ func (w *World) recordWrite(by world.Author, entry *mongosim.Entry) {
 	case entry.After == nil:
 		return // a collection was created or dropped
 	}
-	w.core.Record(journal.Event{Kind: kind, Process: by.Process, Task: by.Task, Data: w.journal.Write(journal.Write{
+	write := w.journal.Write(journal.Write{
 		Point: pointOfWrite(by, entry), Collection: entry.Collection, Key: keyText(entry.ID), Document: entry.After,
-	})})
+	})
+	w.core.Record(journal.Event{Kind: kind, Process: by.Process, Task: by.Task, Data: write})
+	w.noteWrite(write)
 	w.recordDocumentEffect(by, entry)
 }
 

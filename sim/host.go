@@ -8,6 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
@@ -59,7 +60,11 @@ func (h *simulatedHost) NewID() string {
 	return string(text[:])
 }
 
-func (h *simulatedHost) Go(name string, run func()) { h.spawn(name, run) }
+func (h *simulatedHost) Go(name string, run func()) {
+	if t, w := h.spawn(name, run), h.process.world; name == protocol.PollerTask && w.skipsIdlePolls() {
+		w.idle.pollers[t] = true
+	}
+}
 
 func (h *simulatedHost) spawn(name string, run func()) *world.Task {
 	h.task()
@@ -97,4 +102,6 @@ func (h *simulatedHost) Enter(run func()) {
 	run()
 }
 
-func (h *simulatedHost) NewSignal() host.Signal { return h.inst.NewSignal() }
+func (h *simulatedHost) NewSignal() host.Signal {
+	return pollerSignal{h.inst.NewSignal(), h.process.world}
+}

@@ -294,3 +294,6 @@ const Undiscovered = "may have expired before group"
 
 // Panicked marks the error with which the engine reports its own panic.
 const Panicked = "panic in the engine"
+
+// PollerTask is the name of the task that makes an engine's polls.
+const PollerTask = "coordinator"

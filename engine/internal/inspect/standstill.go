@@ -101,14 +101,14 @@ func (t *check) reason() (string, error) {
 }
 
 // handlerLimit is how long a handler may run. One that the later events of an ordered topic wait
-// for gets no longer than any other cause.
+// for gets no longer than any other cause, unless its group has chosen a Timeout.
 func (t *check) handlerLimit() time.Duration {
 	timeout := time.Duration(t.Replica.Timeout) * time.Millisecond
 	switch {
+	case timeout > 0 && timeout != lifecycle.DefaultTimeout:
+		return timeout + t.patience
 	case t.Policy.Ordered && len(t.Pending) > 1 && !t.Paused && !t.isRecent(t.Pending[1].CreatedAt):
 		return t.patience
-	case timeout > 0:
-		return timeout + t.patience
 	case timeout < 0 && (t.Next.ID == "" || t.Next.DueAt > t.Now): // NoTimeout, and nothing waits
 		return lifecycle.MaxDuration
 	}

@@ -104,7 +104,7 @@ func (h *handover) refuseHeldKeys(ctx context.Context) error {
 	}
 	found, err := h.read(ctx, h.commands.FindProgress(h.topic, true))
 	if len(found) > 0 && len(lifecycle.DecodeProgress(found[0]).Failed) > 0 {
-		return h.refuse("a group in which no failure holds an ordering key of topic " + h.topic + "; retry or dismiss those first")
+		return h.refuse("a group in which no failure holds an ordering key of topic " + h.topic + "; resume it if it is paused, and retry or dismiss those first")
 	}
 	return err
 }

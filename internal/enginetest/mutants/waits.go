@@ -35,7 +35,6 @@ func Waits() []Wait {
 		topic.Events = 2
 		w.Topics = []scenarios.TopicLoad{topic}
 		w.DefaultStart = true
-		w.PollInterval = 6 * time.Hour
 		w.RunUntil, w.CloseAt = weeks, 2*weeks
 		return w
 	}
