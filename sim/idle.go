@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -76,7 +77,7 @@ func (w *World) idleTime() time.Duration {
 // noteWrite ends the idleness, unless the write is one that idle engines make: of a lease or cursor.
 func (w *World) noteWrite(write *journal.Write) {
 	isOfWork := !strings.HasSuffix(write.Collection, ".subscriptions") && !strings.HasSuffix(write.Collection, ".coordination")
-	if !w.skipsIdlePolls() || !isOfWork && !protocol.IsOperatorStep(protocol.Point(write.Point)) {
+	if !w.skipsIdlePolls() || !isOfWork && !protocol.IsOperatorStep(store.Point(write.Point)) {
 		return
 	}
 	i, now := &w.idle, w.core.Now()
