@@ -21,7 +21,7 @@ const KeepForever time.Duration = -1
 
 // ChangeStreams says whether change streams wake the workers. They only shorten the wait: polling
 // guarantees progress without them. It finds a slow write whose publisher has died only after up to
-// three minutes, and within the limits under "Late events" in the package's documentation.
+// three minutes, and within the limits under "Late events" in docs/engine/timing.md.
 type ChangeStreams string
 
 const (

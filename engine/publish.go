@@ -48,7 +48,7 @@ type PublishOptions struct {
 //
 // A stored event is delivered even if Publish has failed or its process has died. If the write was
 // slow and its notification is lost too, that takes up to three minutes and a poll, and the write
-// must have taken less than two. See "Late events" in the package's documentation.
+// must have taken less than two. See "Late events" in docs/engine/timing.md.
 func (t Topic[T]) Publish(ctx context.Context, e *Engine, data T, options ...PublishOptions) (id string, err error) {
 	if err := t.validate(); err != nil {
 		return "", err
