@@ -68,6 +68,12 @@ func lostLeaseBounds(t *testing.T) []bound {
 	holder, expiry := reapedLease(run)
 	renewed, recovery := expiry-lease, lease+slack+500*time.Millisecond
 	freeze := func(process int) edit { return event(journal.ProcessFrozen, process, renewed, &journal.Pause{}) }
+	lostCall := func(at time.Duration, process int) edit {
+		return fault(process, at, faults.Fault{Kind: faults.LoseCall})
+	}
+	outage := func(span, end time.Duration, process int) edit {
+		return fault(process, end-span, faults.Fault{Kind: faults.Partition, Span: span})
+	}
 	return []bound{
 		{"I3", "stall", run, "cancelled before", edits{
 			stall(renewed, holder), stall(renewed), stall(expiry, holder),
@@ -82,7 +88,13 @@ func lostLeaseBounds(t *testing.T) []bound {
 			freeze(other(holder)), all(freeze(holder), event(journal.ProcessThawed, holder, expiry-tick, nil)),
 		}},
 		from("I14", "stall", run, "saw worker_lost", expiry-2*lease, holder),
-		from("I14", "fault", run, "saw worker_lost", expiry-lease, holder),
+		{"I14", "fault", run, "saw worker_lost", edits{
+			outage(lease/3, expiry-lease, holder), all(lostCall(expiry-lease, holder), lostCall(expiry, holder)),
+		}, edits{
+			outage(lease/3-tick, expiry, holder), outage(lease/3, expiry-lease-tick, holder), outage(lease, expiry, other(holder)),
+			lostCall(expiry, holder), all(lostCall(expiry-lease-tick, holder), lostCall(expiry, holder)),
+			all(lostCall(expiry, other(holder)), lostCall(expiry, holder)),
+		}},
 		from("I18", "stall", edited(run, without(journal.ErrorReported)), "was discarded", lateEvent.CloseAt-3*lease, holder),
 	}
 }
@@ -115,7 +127,7 @@ func errorBounds(t *testing.T) []bound {
 	)}))
 	return []bound{
 		from("I14", "stall", reported, "no error without a fault", at-2*lease, 1),
-		{"I14", "fault", reported, "no error without a fault", edits{partition(at, 2)}, edits{partition(at+tick, 1)}},
+		{"I14", "fault", reported, "no error without a fault", edits{partition(at, 1)}, edits{partition(at, 2), partition(at+tick, 1)}},
 		{"I14", "inexact times", denied, "success is recorded", edits{inexact}, edits{stall(at)}},
 		{"I14", "fault", denied, "success is recorded",
 			edits{fault(1, at, faults.Fault{Kind: faults.Failover}), fault(1, at, faults.Fault{Kind: faults.Unlock})},

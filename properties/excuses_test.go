@@ -68,7 +68,7 @@ func TestEveryExcuseEndsAtItsBound(t *testing.T) {
 	rows := map[string]int{"I15 step limit": 1} // TestOnlyAnExhaustedSearchExcusesAContradiction
 	for _, b := range slices.Concat(
 		lostLeaseBounds(t), lateStartBounds(t), errorBounds(t), closingBounds(t), releaseBounds(t), progressBounds(t),
-		lossBounds(t), orderBounds(t), claimBounds(t), overlapBounds(t), effectBounds(t),
+		lossBounds(t), optionBounds(t), changeBounds(t), orderBounds(t), claimBounds(t), overlapBounds(t), effectBounds(t),
 	) {
 		rows[b.id+" "+b.reason]++
 		t.Run(fmt.Sprintf("%s %s, %s", b.id, b.reason, b.violation), b.check)
@@ -77,6 +77,18 @@ func TestEveryExcuseEndsAtItsBound(t *testing.T) {
 	for _, key := range slices.Concat(slices.Sorted(maps.Keys(uses)), slices.Sorted(maps.Keys(rows))) {
 		if uses[key] != rows[key] {
 			t.Fatalf("%s: the source has %d such excuses, and the table %d", key, uses[key], rows[key])
+		}
+	}
+}
+
+func TestEveryExcuseQuotesTheManual(t *testing.T) {
+	for _, excuse := range properties.Excuses {
+		page, err := os.ReadFile(filepath.Join("..", excuse.Page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(strings.Join(strings.Fields(string(page)), " "), excuse.Sentence) {
+			t.Errorf("%s does not say %q, which allows the excuse %q", excuse.Page, excuse.Sentence, excuse.Name)
 		}
 	}
 }
@@ -90,8 +102,9 @@ func usesOfExcuses(t *testing.T) map[string]int {
 		}
 		return regexp.MustCompile(pattern).FindAllStringSubmatch(string(source), -1)
 	}
-	reasons, owners, uses := map[string]string{}, map[string]string{}, map[string]int{}
-	for _, match := range find(`(by\w+) += "(.+)"`, "exercise.go") {
+	reasons, uses := map[string]string{}, map[string]int{}
+	owners := map[string]string{"documents.go": "I11"} // I4 and I5 ask the same question
+	for _, match := range find(`(by\w+) += excuse\("(.+?)"`, "excuses.go") {
 		reasons[match[1]] = match[2]
 	}
 	for _, p := range properties.Everything() {

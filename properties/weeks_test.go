@@ -81,22 +81,11 @@ func TestAnEventThatIsNotDueAtTheEndOfARunIsNotLost(t *testing.T) {
 
 // lossBounds takes runs that lose events as ExpireUnfinished asks, and denies that it was set.
 func lossBounds(t *testing.T) (bounds []bound) {
-	keeps := func(is bool) edit {
-		return func(j *journal.Journal) {
-			for i, e := range j.Events {
-				if opened, ok := e.Data.(*journal.Engine); ok {
-					changed := *opened
-					changed.KeepsUnfinished = is
-					j.Events[i].Data = &changed
-				}
-			}
-		}
-	}
 	for reason, violation := range map[string]string{"a pause": "saw it deleted while", "a failure that is retried": "saw it expire"} {
 		wait := mutants.WaitFor(reason)
 		wait.Workload.ExpireUnfinished = true
-		run := edited(recorded(t, wait.Workload, scenarios.Bug{}, wait.Faults...), keeps(true))
-		bounds = append(bounds, bound{"I1", "option", run, violation, edits{keeps(false)}, edits{unedited}})
+		run := edited(recorded(t, wait.Workload, scenarios.Bug{}, wait.Faults...), keepsUnfinished(true))
+		bounds = append(bounds, bound{"I1", "option", run, violation, edits{keepsUnfinished(false)}, edits{unedited}})
 	}
 	return bounds
 }

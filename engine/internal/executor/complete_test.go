@@ -120,7 +120,7 @@ func TestAnOutcomeIsResentForALockTimeout(t *testing.T) {
 		r.topic.Policy.Delivery = lifecycle.AtMostOnce
 		r.inject(protocol.AttemptFail, lostRequest, after(func() {
 			r.set(r.Commands.History, id(1), bson.E{Key: "lockedUntil", Value: bson.DateTime(0)})
-			r.direct(r.Commands.Reap(r.topics.Filter))
+			r.direct(r.Commands.Reap(lifecycle.Attempt{ID: id(1)}))
 		}))
 		r.fails(r.returned().fail(why), process.ErrLeaseLost, "its error was fenced out")
 		equal(r, "attempts ended", r.metric("attempts.duration"), 0)

@@ -12,8 +12,7 @@ import (
 
 // Work that waits for longer than its retention, for each reason that a user may have.
 
-// Wait is a workload in which events cannot be finished for a long time. It sets no option but
-// the poll interval, which keeps its weeks cheap.
+// Wait is a workload in which events cannot be finished for a long time. It sets no option.
 type Wait struct {
 	Name     string
 	Workload scenarios.Workload
