@@ -220,7 +220,7 @@ func TestTheAuditLeavesOutWhatANewGroupOmits(t *testing.T) {
 	withAuditRig(t, faults.Plan{}, func(r *auditRig) {
 		eng := r.join(engine.Options{}, engine.SubscribeOptions{})
 		r.publish(eng, 1)
-		r.wait(30 * time.Second)
+		r.wait(protocol.DeployWindow + 30*time.Second)
 		r.publish(eng, 2) // still after the cursors of the new groups
 		r.join(engine.Options{ConsumerGroup: "latest"}, engine.SubscribeOptions{})
 		r.wait(time.Second)

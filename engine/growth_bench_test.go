@@ -51,12 +51,14 @@ func wantBoundedReads(t *testing.T, unordered bool) {
 		switch point {
 		case protocol.AttemptScan, protocol.AttemptRead, protocol.OrderHead, protocol.EventRead, protocol.DeliverySucceed:
 			limit = 600 // a key and a document for each of a batch
-		case protocol.ReconcileScan, protocol.ReconcileAttempts:
+		case protocol.ReconcileScan, protocol.ReconcileAttempts, protocol.RetentionScan:
 			limit = 300 // pages of 25, and once a poll the 500 latest changes
 		}
 		// For LeftoverScan a real server tries several plans, and picks another than the model
-		// does.
-		if mean := examined.mean(point); mean > limit && point != protocol.LeftoverScan {
+		// does. The collector's scans seek from topic to topic, which the model does not count as a
+		// server does. The tests of what a pass examines count them on a real one.
+		byServer := point == protocol.LeftoverScan || point == protocol.CollectScan || point == protocol.CollectTopics
+		if mean := examined.mean(point); mean > limit && !byServer {
 			t.Errorf("%s: %d commands, and each examined %.0f keys and documents", point, query[0], mean)
 		}
 	}

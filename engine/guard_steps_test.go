@@ -97,7 +97,7 @@ func TestConformanceOfASecondGuard(t *testing.T) {
 			ran, before := s.calls(), reports.count()
 			first, second := guard(ran.handler(0)), guard(ran.handler(0))
 			eng := s.engine(s.settings(group))
-			subscription := s.subscribe(eng, engine.SubscribeOptions{}, func(ctx context.Context, event engine.Event[string]) error {
+			subscription := s.subscribe(eng, engine.SubscribeOptions{OffsetReset: engine.Latest}, func(ctx context.Context, event engine.Event[string]) error {
 				if err := errors.Join(first(ctx, event), first(ctx, event)); err != nil || reports.count() > before {
 					s.Errorf("%s: one step, called twice: %v, %q", group, err, reports.list())
 				}

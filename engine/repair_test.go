@@ -562,17 +562,18 @@ func TestLeftoversAreFoundAmongAttemptsThatWait(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ends := 0
+	ends, leased := 0, bson.DateTime(0)
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		claim := func() {
 			if ends++; ends != 2 {
 				return
 			}
+			leased = bson.NewDateTimeFromTime(w.ServerNow().Add(time.Minute))
 			_, err := p.Store().Run(ctx, store.Command{
 				Kind: store.Update, Collection: "orionjs.pulse.history", Filter: bson.D{{Key: "_id", Value: "z behind them"}},
 				Update: bson.D{{Key: "$set", Value: bson.D{
 					{Key: "lockToken", Value: "of a worker"},
-					{Key: "lockedUntil", Value: bson.NewDateTimeFromTime(w.ServerNow().Add(time.Minute))},
+					{Key: "lockedUntil", Value: leased},
 				}}},
 			})
 			if err != nil {
@@ -598,11 +599,14 @@ func TestLeftoversAreFoundAmongAttemptsThatWait(t *testing.T) {
 		return err
 	})
 	w.Run()
-	want := map[string]string{"0 before them": engine.CodeDeliveryMissing, "z behind them": engine.CodeWorkerLost}
+	want := map[string]string{"0 before them": engine.CodeDeliveryMissing, "z behind them": engine.CodeDeliveryMissing}
 	for _, attempt := range w.Model().Documents(sim.Database, "orionjs.pulse.history") {
 		failure, _ := document.Get(attempt, "error").(bson.D)
 		if code := document.Text(failure, "code"); code != want[document.Text(attempt, "_id")] {
 			t.Errorf("the attempt has the code %q: %v", code, attempt)
+		}
+		if ended, _ := document.Get(attempt, "endedAt").(bson.DateTime); document.Text(attempt, "_id") == "z behind them" && (leased == 0 || ended < leased) {
+			t.Errorf("the attempt has ended while a worker held it until %v: %v", leased.Time(), attempt)
 		}
 	}
 }

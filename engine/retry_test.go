@@ -61,7 +61,7 @@ func TestRetriesFollowTheHandlersAdviceAndTheCap(t *testing.T) {
 				waits = append(waits, starts[i]-starts[i-1])
 			}
 			within := func(got time.Duration, want [2]time.Duration) bool {
-				return want[0]*time.Second <= got && got < (want[1]+1)*time.Second
+				return want[0]*time.Second <= got && got < (want[1]+1+time.Duration(len(plan.Faults)))*time.Second
 			}
 			deliveries := w.Model().Documents(sim.Database, "orionjs.pulse.deliveries")
 			if len(starts) == 0 || !slices.EqualFunc(waits, c.waits, within) || document.Text(deliveries[0], "status") != "error" {

@@ -83,7 +83,7 @@ func TestDiscoveryContinuesWhileHistoryIsDeleted(t *testing.T) {
 				return
 			}
 			if writes++; writes == 1 {
-				_ = p.Sleep(ctx, 20*time.Second)
+				_ = p.Sleep(ctx, 25*time.Second)
 			}
 		}}
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: slow, HistoryRetention: 10 * time.Second})

@@ -182,8 +182,9 @@ func TestARetryThatIsStoredLateDoesNotWaitForAPoll(t *testing.T) {
 		}
 		return err
 	})
-	if started, want := timesOf(w.Run(), journal.HandlerStarted), []time.Duration{0, 6 * time.Second}; !slices.Equal(started, want) {
-		t.Errorf("handlers started at %v, want %v", started, want)
+	started := timesOf(w.Run(), journal.HandlerStarted)
+	if len(started) != 2 || started[0] != 0 || started[1] < 6*time.Second || started[1] > 6250*time.Millisecond {
+		t.Errorf("handlers started at %v, want at once, and after six seconds and the jitter", started)
 	}
 }
 

@@ -77,6 +77,9 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 			s.Violate("expected the run to become idle; saw a busy loop")
 		}
 	}
+	if c := s.Subscription; c != nil && c.After.successor != "" { // no replica has a timer for what it inherits
+		b.needsPoll = true
+	}
 	if c := s.Delivery; c != nil && c.Before != nil && !c.Before.Terminal() && c.After.Terminal() {
 		b.movedAt[c.After.Group] = s.Now
 	}

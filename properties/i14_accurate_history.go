@@ -245,8 +245,10 @@ func checkDelivery(s *State, delivery *Delivery, process int) {
 
 func (h *truthChecker) Finish(s *State) {
 	for _, event := range h.reported {
+		// A guard that finds a claim reports on its holder, which can be any process.
+		isOfAnother := strings.Contains(event.Data.(*journal.Problem).Error, "idempotency_in_flight")
 		explains := func(d disturbance) bool {
-			return d.touches(event.Process) && d.from <= s.latest(event.Time) && d.until >= s.earliest(event.since)-s.reconnectDelay()
+			return (d.touches(event.Process) || isOfAnother) && d.from <= s.latest(event.Time) && d.until >= s.earliest(event.since)-s.reconnectDelay()
 		}
 		if s.excused(byFault, slices.ContainsFunc(s.disturbances, explains)) {
 			continue

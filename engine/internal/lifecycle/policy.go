@@ -176,13 +176,13 @@ func (p Policy) RetryAfter(failed Attempt) (delay time.Duration, retry bool) {
 
 // backoff is the delay after a failed attempt. Events that fail together must not be retried
 // together, so it is up to a quarter longer than the policy's, or at the cap up to a fifth shorter.
-// The jitter follows from the attempt's ID.
+// The jitter follows from the random end of the attempt's ID, so every replica computes the same.
 func (p Policy) backoff(failed Attempt) time.Duration {
 	const spread = 1.25
 	factor := min(math.Pow(p.Multiplier, float64(failed.Number-1)), math.MaxFloat64) // 0 × Inf would be NaN
 	longest := min(float64(p.RetryDelay)*factor*spread, float64(p.MaxDelay))
 	shortest := longest / spread
-	share := float64(Hash(failed.ID)%1024) / 1024
+	share := float64(Hash(failed.ID[max(0, len(failed.ID)-12):])%1024) / 1024
 	return time.Duration(math.Round(shortest+float64(share*(longest-shortest)))) * time.Millisecond
 }
 
