@@ -41,7 +41,7 @@ var verbNames = [...]string{
 
 // opKindByStep maps the steps that make up a history to their verbs.
 var opKindByStep = map[store.Point]verb{
-	protocol.AttemptClaim: claims, protocol.OrderClaim: claims, protocol.AttemptHeartbeat: renews, protocol.AttemptRelease: releasesLease,
+	protocol.AttemptClaim: claims, protocol.OrderClaim: claims, protocol.AttemptHeartbeat: renews, protocol.AttemptRelease: releasesLease, protocol.KeyYield: releasesLease,
 	protocol.AttemptSucceed: succeeds, protocol.AttemptFail: fails, protocol.AttemptVerify: reads, protocol.Reap: reaps,
 	protocol.AttemptSnooze: releasesLease,
 	protocol.LeftoverEnd:   sweeps, protocol.AttemptRetry: retries, protocol.DeliverySucceed: ends, protocol.DeliveryFail: ends,

@@ -50,7 +50,7 @@ func (r *leaseReleaseChecker) Observe(s *State, event *journal.Event) {
 
 func (r *leaseReleaseChecker) wrote(s *State, point string) {
 	switch point {
-	case string(protocol.AttemptRelease), string(protocol.OrderRelease):
+	case string(protocol.AttemptRelease), string(protocol.KeyYield), string(protocol.OrderRelease):
 		s.checked()
 	case string(protocol.Reap):
 		if c := s.Attempt; c != nil && c.Before != nil && r.unused(s, c.Before) {

@@ -39,6 +39,7 @@ func inTransaction(ctx context.Context, s store.Store) bool {
 func isRecorded(point store.Point) bool {
 	switch point {
 	case protocol.AttemptClaim, protocol.OrderClaim, protocol.AttemptRelease, protocol.AttemptSnooze, protocol.AttemptHeartbeat,
+		protocol.KeyYield,
 		protocol.AttemptSucceed, protocol.AttemptFail, protocol.AttemptVerify, protocol.Reap, protocol.LeftoverEnd,
 		protocol.OrderHandoff, protocol.AttemptRetry, protocol.DeliverySucceed, protocol.DeliveryFail:
 		return true
