@@ -137,7 +137,7 @@ func (s *State) disturbedUntil(process int) (until time.Duration) {
 
 // faultedSince reports whether a fault has affected the process at or after the given time.
 func (s *State) faultedSince(process int, t time.Duration) bool {
-	since := s.earliest(t) - s.reconnectDelay()
+	since := s.earliest(min(t, s.Now)) - s.reconnectDelay() // a date of a clock that is ahead can be later
 	return slices.ContainsFunc(s.disturbances, func(d disturbance) bool { return d.touches(process) && d.until >= since })
 }
 
@@ -172,6 +172,7 @@ func (s *State) mayLoseLease(process int, at time.Duration) bool {
 	if !s.exact() {
 		return s.recentlyFaulted(process, at)
 	}
+	at = min(at, s.Now) // a date of a clock that is ahead can be later
 	lease, count := s.leaseOf(process), 0
 	if s.stallMayCostLease(process, at) {
 		count++
@@ -187,6 +188,11 @@ func (s *State) mayLoseLease(process int, at time.Duration) bool {
 		}
 	}
 	return false
+}
+
+// clockIsAhead reports whether the database's clock is ahead of the true time now.
+func (s *State) clockIsAhead() bool {
+	return slices.ContainsFunc(s.ahead, func(step clockStep) bool { return step.from <= s.Now && s.Now <= step.until })
 }
 
 // errorsSince returns from when on a fault can explain an error that the process gets now. A handler

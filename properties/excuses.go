@@ -26,6 +26,7 @@ var (
 		"A crash, two failed calls within one lease, or an outage of a third of `LockTimeout` can cost a process its leases")
 	byStall     = excuse("stall", engineManual, "So can an overloaded machine")
 	byFreeze    = excuse("freeze", engineManual, "A process that is paused cannot cancel its handlers, or obey `Close`, until it runs again")
+	byClock     = excuse("clock ahead", "docs/engine/timing.md", "A new primary whose clock is ahead expires leases early")
 	byLostLease = excuse("lost lease", engineManual, "A handler that has lost its lease can overlap the next one")
 	byLateEvent = excuse("late event", engineManual,
 		"An event that takes five seconds or more to become visible can be delivered out of order")

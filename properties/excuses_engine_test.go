@@ -68,6 +68,10 @@ func lostLeaseBounds(t *testing.T) []bound {
 	holder, expiry := reapedLease(run)
 	renewed, recovery := expiry-lease, lease+slack+500*time.Millisecond
 	freeze := func(process int) edit { return event(journal.ProcessFrozen, process, renewed, &journal.Pause{}) }
+	reaped := violationIn(t, run, "I3", "cancelled before").Time
+	clockBack := func(at time.Duration) edit {
+		return fault(1, at, faults.Fault{Kind: faults.ClockBack, Span: time.Minute})
+	}
 	lostCall := func(at time.Duration, process int) edit {
 		return fault(process, at, faults.Fault{Kind: faults.LoseCall})
 	}
@@ -87,6 +91,8 @@ func lostLeaseBounds(t *testing.T) []bound {
 		{"I3", "freeze", run, "cancelled before", edits{freeze(holder)}, edits{
 			freeze(other(holder)), all(freeze(holder), event(journal.ProcessThawed, holder, expiry-tick, nil)),
 		}},
+		{"I3", "clock ahead", run, "cancelled before", edits{clockBack(reaped - faults.ClockBackAfter)},
+			edits{clockBack(reaped - faults.ClockBackAfter - tick), clockBack(reaped + tick)}},
 		from("I14", "stall", run, "saw worker_lost", expiry-2*lease, holder),
 		{"I14", "fault", run, "saw worker_lost", edits{
 			outage(lease/3, expiry-lease, holder), all(lostCall(expiry-lease, holder), lostCall(expiry, holder)),

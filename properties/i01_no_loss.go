@@ -157,6 +157,10 @@ func checkAccountedFor(s *State, subscription *Subscription, event *Event) {
 // checkHasItsEvent judges a delivery that has just been created or retried.
 func checkHasItsEvent(s *State, d *Delivery) {
 	event := s.EventOf(d.EventID)
+	// A late command of a takeover that was rolled back can leave a delivery. The next one discards it.
+	if s.SubscriptionOf(d.Group, d.Topic) == nil {
+		return
+	}
 	if event != nil && event.collected && s.checkedUnless(byOption, !s.keepsUnfinished(d.Group)) {
 		s.Violate("expected a delivery to group %s only for a stored event; saw one for event %s, which the collector has deleted",
 			d.Group, event.ID)

@@ -301,7 +301,7 @@ func (b *recoveryChecker) bound(s *State, sub *Subscription, event *Event, touch
 		if s.scansInPages {
 			bound += s.scanTime(sub.Group)
 		}
-	case b.needsPoll || s.actedOn[sub.Group] > 0 || s.late(event):
+	case b.needsPoll || s.actedOn[sub.Group] > 0 || s.late(event) || event.restampedAt > 0:
 		bound += pollsToStart * pace.poll
 	}
 	return bound

@@ -204,7 +204,7 @@ func (s *State) collectorHadTime(prefix string, since time.Duration) bool {
 		if until == 0 && e.Life == s.Life(e.Process) && !e.died {
 			until = s.Now
 		}
-		grace := 2*(interval+2*e.PollInterval) + s.longestLease() + idleClusterTime + s.slack
+		grace := 2*(interval+2*e.PollInterval) + s.longestLease() + idleClusterTime + s.slack + 2*protocol.SkippedPolls(s.Now)
 		return e.Prefix == prefix && from+grace+s.stallTime(allProcesses, from, s.Now) < until
 	})
 }

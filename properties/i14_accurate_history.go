@@ -3,6 +3,7 @@ package properties
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -243,10 +244,12 @@ func checkDelivery(s *State, delivery *Delivery, process int) {
 	}
 }
 
+var waitsForClaim = regexp.MustCompile(`event \S+ (waits|is waiting): `)
+
 func (h *truthChecker) Finish(s *State) {
 	for _, event := range h.reported {
 		// A guard that finds a claim reports on its holder, which can be any process.
-		isOfAnother := strings.Contains(event.Data.(*journal.Problem).Error, "idempotency_in_flight")
+		isOfAnother := waitsForClaim.MatchString(event.Data.(*journal.Problem).Error)
 		explains := func(d disturbance) bool {
 			return (d.touches(event.Process) || isOfAnother) && d.from <= s.latest(event.Time) && d.until >= s.earliest(event.since)-s.reconnectDelay()
 		}

@@ -21,7 +21,8 @@ var apiResults = Property{
 	Statement: "Publish, Subscribe and the other calls of the API return what really happened.",
 	New: func() Checker {
 		return &apiResultsChecker{
-			calls: map[int]time.Duration{}, began: map[groupTopic]time.Duration{}, returned: map[string]bool{},
+			calls: map[int]time.Duration{}, began: map[groupTopic]time.Duration{}, deployBegan: map[string]time.Duration{},
+			returned:    map[string]bool{},
 			lastPublish: map[int]int{}, publishing: map[int]int{},
 		}
 	},
@@ -35,8 +36,9 @@ type apiResultsChecker struct {
 	// By task: when its current Subscribe call began.
 	calls map[int]time.Duration
 	// When the call that created the subscription began.
-	began    map[groupTopic]time.Duration
-	returned map[string]bool // events that Publish returned
+	began       map[groupTopic]time.Duration
+	deployBegan map[string]time.Duration // by topic: the Subscribe that has stored the start of its new groups
+	returned    map[string]bool          // events that Publish returned
 	// By task: the step of its last successful Publish, or -1 once one has failed.
 	lastPublish map[int]int
 	// By task: the step of the first command of its current Publish.
@@ -64,7 +66,13 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 		this := groupTopic{c.After.Group, c.After.Topic}
 		if _, again := a.began[this]; !again {
 			a.began[this] = a.calls[event.Task]
+			if first, ok := a.deployBegan[this.topic]; ok && s.Now-first <= protocol.DeployWindow {
+				a.began[this] = min(first, a.began[this])
+			}
 		}
+	}
+	if write, ok := event.Data.(*journal.Write); ok && write.Point == string(protocol.SubscriptionStart) {
+		a.deployBegan[strings.TrimPrefix(write.Key, "start of ")] = a.calls[event.Task] // also if that call fails later
 	}
 	switch event.Kind {
 	case journal.Issued:

@@ -171,7 +171,7 @@ func (h *history) operatorWrote(s *State, event *journal.Event) {
 	case reopened(d, event):
 		h.addExternal(reopens, call, d.After.ID, d.After.retry.after, event)
 	case skipped(a, event):
-		if a.Before == nil { // it has waited behind the head of its ordering key
+		if a.Before == nil && a.After.Number > 1 { // it has waited behind the head of its ordering key
 			h.addExternal(retries, call, a.After.DeliveryID, a.After.Number, event)
 		}
 		h.addExternal(skips, call, a.After.DeliveryID, a.After.Number, event)

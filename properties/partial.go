@@ -148,6 +148,8 @@ func (s *State) remainingPartialStates() (all []partialState) {
 			if d := first[groupEvent{p.group, p.event}]; d != nil {
 				p.repaired = true
 				p.repairedAt = d.Created
+			} else if event.Gone { // I1 judges the deletion
+				continue
 			}
 			all = append(all, p)
 		}

@@ -60,15 +60,16 @@ func (h *simulatedHost) NewID() string {
 	return string(text[:])
 }
 
-func (h *simulatedHost) Go(name string, run func()) {
-	if t, w := h.spawn(name, run), h.process.world; name == protocol.PollerTask && w.skipsIdlePolls() {
-		w.idle.pollers[t] = true
-	}
-}
+func (h *simulatedHost) Go(name string, run func()) { h.spawn(name, run) }
 
 func (h *simulatedHost) spawn(name string, run func()) *world.Task {
 	h.task()
-	return h.process.world.core.Spawn(h.process.core, name, run)
+	w := h.process.world
+	task := w.core.Spawn(h.process.core, name, run)
+	if name == protocol.PollerTask && w.skipsIdlePolls() {
+		w.idle.pollers[task] = true
+	}
+	return task
 }
 
 func (h *simulatedHost) Sleep(ctx context.Context, wait time.Duration) error {

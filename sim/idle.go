@@ -14,13 +14,13 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// idleness lets a run of more than a day leave out polls that can find nothing. A week has 200,000
+// idleness lets a long run leave out polls that can find nothing. A week has 200,000
 // polls with the default options, and nearly all repeat the one before.
 //
-// The world is idle when no event, delivery or attempt has changed for a minute, no fault is active,
-// and no handler runs. An engine's next poll then waits for a quarter of the idle time, and at most
-// for the collector's interval. Any change ends the wait at once, and so does a date that one of
-// those documents has named. Shorter runs make every poll.
+// The world is idle when no event, delivery or attempt has changed for a minute,
+// and no handler runs. An engine's next poll then waits for a quarter of the idle time, within
+// protocol.SkippedPolls. Any change ends the wait at once, and so does a date that one of
+// those documents has named, or the end of the last fault.
 type idleness struct {
 	pollers map[*world.Task]bool
 	waiting []*world.Signal
@@ -28,12 +28,11 @@ type idleness struct {
 	dates   []time.Duration // in ascending order
 }
 
-const (
-	skipsPollsAfter = 24 * time.Hour // of Config.Limit
-	idleAfter       = time.Minute
-)
+const idleAfter = time.Minute
 
-func (w *World) skipsIdlePolls() bool { return w.config.Limit > skipsPollsAfter && !w.InBubble() }
+func (w *World) skipsIdlePolls() bool {
+	return protocol.SkippedPolls(w.config.Limit) > 0 && !w.InBubble()
+}
 
 // pollerSignal is a Signal on which an engine's poller skips idle polls.
 type pollerSignal struct {
@@ -63,11 +62,16 @@ func (w *World) idleTime() time.Duration {
 	for len(i.dates) > 0 && i.dates[0] <= now {
 		i.since, i.dates = max(i.since, i.dates[0]), i.dates[1:]
 	}
-	idle := now - max(i.since, w.core.LastFault())
-	if idle < idleAfter || len(w.handlers) > 0 {
+	skip := protocol.SkippedPolls(now)
+	if end := w.core.LastFault(); end <= now {
+		i.since = max(i.since, end)
+	} else {
+		skip = min(skip, end-now)
+	}
+	if now-i.since < idleAfter || len(w.handlers) > 0 {
 		return 0
 	}
-	skip := min(idle/4, protocol.CollectInterval)
+	skip = min(skip, (now-i.since)/4)
 	if len(i.dates) > 0 {
 		skip = min(skip, i.dates[0]-now)
 	}

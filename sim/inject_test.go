@@ -74,9 +74,15 @@ func TestDroppedTTLIndexesAreRebuiltOnStart(t *testing.T) {
 			}
 			published := 0
 			w.Add("worker", func(ctx context.Context, p *sim.Process) error {
-				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", EventRetention: 10 * time.Second, ExpireUnfinished: true})
+				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 				if err == nil {
 					_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, noopHandler(p))
+				}
+				if err == nil && published == 0 {
+					expiry := bson.NewDateTimeFromTime(w.ServerNow().Add(10 * time.Second))
+					_, err = p.Store().Run(ctx, store.Command{
+						Kind: store.Insert, Collection: "orionjs.pulse.history", Documents: []bson.D{{{Key: "expiresAt", Value: expiry}}},
+					})
 				}
 				for ; published < 2 && err == nil; published++ {
 					if _, err = orders.Publish(ctx, eng, published); err == nil {

@@ -177,7 +177,24 @@ func (c *Client) retry(
 		r.refuse(historyExpired)
 	}
 	r.Unchanged += missed - gone
+	if s.byKey() {
+		if current, err = c.headsAmong(ctx, s, current, reply.Time); err != nil {
+			return err
+		}
+	}
 	return c.createAttempts(ctx, current)
+}
+
+// headsAmong returns those of the deliveries that no earlier one of their key precedes. A replica
+// creates the attempts of the others when their turn comes.
+func (c *Client) headsAmong(ctx context.Context, s subscription, deliveries []storedDelivery, asOf bson.Timestamp) ([]storedDelivery, error) {
+	query := c.commandsOf(s.Group).HeadsOf(s.Topic, lifecycle.Map(deliveries, func(d storedDelivery) string { return d.key().Name }))
+	query.After = asOf
+	found, err := c.query(ctx, query)
+	heads := lifecycle.DecodeHeads(found).Retried
+	return slices.DeleteFunc(deliveries, func(d storedDelivery) bool {
+		return !slices.ContainsFunc(heads, func(head lifecycle.Delivery) bool { return head.ID == d.ID })
+	}), err
 }
 
 // lastRetry also sees a retry that came between the reads of the delivery and of its attempts.

@@ -115,9 +115,9 @@ func (c *Client) timeToDiscover(ctx context.Context, ref Ref) (limit time.Durati
 	return limit, err
 }
 
-// waitsInKey reports whether the delivery has no attempt because it has yet to be its key's head.
+// waitsInKey reports whether the delivery has no current attempt because it has yet to be its key's head.
 func (d storedDelivery) waitsInKey() bool {
-	return d.key().Ordered && d.Status == statusPending && len(d.Attempts) == 0 && d.RetriedAfter == 0
+	return d.key().Ordered && d.Status == statusPending && d.last().Number <= d.RetriedAfter
 }
 
 func (d storedDelivery) skipped() bool {
@@ -139,7 +139,7 @@ func (d storedDelivery) checkSkip(ref Ref) error {
 }
 
 // skipAttempt commits a skip. Replicas treat the result as a permanent failure. A delivery that waits
-// in its key gets its first attempt already ended, so the unique index decides a race with a replica.
+// in its key gets its attempt already ended, so the unique index decides a race with a replica.
 func (c *Client) skipAttempt(d storedDelivery, request Request) store.Command {
 	failure := bson.D{
 		is("code", CodeSkipped), is("name", "Skipped"), is("permanent", true),
@@ -156,7 +156,10 @@ func (c *Client) skipAttempt(d storedDelivery, request Request) store.Command {
 	if d.waitsInKey() {
 		skip.Upsert, skip.Filter = true, bson.D{
 			is("_id", c.host.NewID()), is("deliveryId", d.ID), is("eventId", d.EventID), is("consumerGroup", d.Group),
-			is("topic", d.Topic), is("attempt", int32(1)), is(lifecycle.OrderingKey, *d.OrderingKey),
+			is("topic", d.Topic), is("attempt", int64(d.RetriedAfter+1)), is(lifecycle.OrderingKey, *d.OrderingKey),
+		}
+		if d.RetriedAfter > 0 {
+			skip.Filter = append(skip.Filter, is(lifecycle.RetriedAfter, int64(d.RetriedAfter)))
 		}
 		skip.Pipeline = append(skip.Pipeline, doc("$set", bson.D{is("createdAt", "$$NOW"), is("nextAttemptAt", "$$NOW")}))
 	}
@@ -165,7 +168,7 @@ func (c *Client) skipAttempt(d storedDelivery, request Request) store.Command {
 
 // skipDelivery ends the delivery as reconciliation would.
 func (c *Client) skipDelivery(d storedDelivery, attempt bson.D) store.Command {
-	number, ended := int64(max(d.last().Number, 1)), document.Get(attempt, "endedAt")
+	number, ended := document.Integer(document.Get(attempt, "attempt")), document.Get(attempt, "endedAt")
 	return store.Command{
 		Point: protocol.SkipDelivery, Kind: store.Update, Collection: c.deliveries,
 		Filter: bson.D{is("_id", d.ID), is("status", statusPending), lifecycle.NotRetriedSince(number)},

@@ -4,6 +4,7 @@ package protocol
 
 import (
 	"slices"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -297,3 +298,12 @@ const Panicked = "panic in the engine"
 
 // PollerTask is the name of the task that makes an engine's polls.
 const PollerTask = "coordinator"
+
+// SkippedPolls is for how long a simulated engine may skip the polls of an idle world, at that time
+// of the run. In the first hour it makes them all.
+func SkippedPolls(now time.Duration) time.Duration {
+	if now < time.Hour {
+		return 0
+	}
+	return min(now/4, 6*time.Hour)
+}

@@ -48,7 +48,7 @@ func (k Key) field() bson.D {
 	return bson.D{is(OrderingKey, k.Name)}
 }
 
-// HeadsOf finds the head of each key, and whether it has an attempt.
+// HeadsOf finds the head of each key, and the number of its latest attempt.
 func (c *Commands) HeadsOf(topic string, keys []string) store.Command {
 	queue := bson.D{c.ofGroup, is("topic", topic), is(QueuedKey, present)}
 	return store.Command{
@@ -58,7 +58,7 @@ func (c *Commands) HeadsOf(topic string, keys []string) store.Command {
 			{is("$project", bson.D{is("key", literal(array(keys))), withNow})}, {is("$unwind", "$key")},
 			lookup("head", c.Deliveries, "key", QueuedKey, match(queue...), bson.D{is("$sort", byOrderKey)}, limitOne),
 			{is("$unwind", "$head")},
-			lookup("attempts", c.History, "head._id", "deliveryId", limitOne, bson.D{is("$project", bson.D{is("attempt", int32(1)), is("_id", int32(0))})}),
+			lookup("attempts", c.History, "head._id", "deliveryId", bson.D{is("$sort", bson.D{is("attempt", int32(-1))})}, limitOne, bson.D{is("$project", bson.D{is("attempt", int32(1)), is("_id", int32(0))})}),
 		},
 	}
 }
@@ -67,7 +67,8 @@ func (c *Commands) HeadsOf(topic string, keys []string) store.Command {
 type Heads struct {
 	Now         bson.DateTime
 	Unattempted []Delivery // pending, and without an attempt
-	Attempted   []Delivery // pending, with one or with an operator's retry
+	Retried     []Delivery // pending, and without the attempt that follows an operator's retry
+	Attempted   []Delivery // pending, with their attempts
 	Finished    []Delivery // skipped or dismissed, and still to be dequeued
 }
 
@@ -75,13 +76,15 @@ type Heads struct {
 func DecodeHeads(found []bson.D) (h Heads) {
 	for _, key := range found {
 		stored, _ := document.Get(key, "head").(bson.D)
-		attempts, _ := document.Get(key, "attempts").(bson.A)
+		attempts := DecodeAttempts(joined(key, "attempts"))
 		h.Now = DecodeNow(key)
 		switch head := DecodeDelivery(stored); {
 		case head.Failed():
 		case head.Status != Pending:
 			h.Finished = append(h.Finished, head)
-		case len(attempts) == 0 && head.RetriedAfter == 0:
+		case head.AwaitsRetry(attempts):
+			h.Retried = append(h.Retried, head)
+		case len(attempts) == 0:
 			h.Unattempted = append(h.Unattempted, head)
 		default:
 			h.Attempted = append(h.Attempted, head)

@@ -43,10 +43,14 @@ func (m *Maintenance) promoteKeys(ctx context.Context, topic *subscription.Topic
 			return m.promoteKeys(ctx, topic, keys)
 		}
 	}
+	for _, retried := range heads.Retried {
+		_, retryErr := m.completeOperatorRetry(ctx, retried)
+		err = errors.Join(err, retryErr)
+	}
 	if len(heads.Unattempted) == 0 {
 		return heads, err
 	}
-	return heads, m.CreateFirstAttempts(ctx, topic, heads.Unattempted, heads.Now)
+	return heads, errors.Join(err, m.CreateFirstAttempts(ctx, topic, heads.Unattempted, heads.Now))
 }
 
 // repairKeys continues the scan of the topics that are ordered by key. It visits only the head of

@@ -192,7 +192,8 @@ func (m *Maintenance) repairAll(ctx context.Context, pending []lifecycle.Deliver
 	err = m.redate(ctx, reply.Documents)
 	var unattempted []lifecycle.Delivery
 	for _, delivery := range pending {
-		if len(attempts[delivery.ID]) == 0 && !delivery.AwaitsRetry(nil) {
+		// In a key, a retried delivery waits for its turn like a new one.
+		if retried := delivery.AwaitsRetry(attempts[delivery.ID]); retried && delivery.Key.Ordered || !retried && len(attempts[delivery.ID]) == 0 {
 			unattempted = append(unattempted, delivery)
 			continue
 		}

@@ -257,6 +257,8 @@ func TestTheHeadlineNamesAHungHandler(t *testing.T) {
 		d.has(d.get(""), "<h1>No failed deliveries</h1>")
 		must(d.database.Collection("orionjs.pulse.history").UpdateOne(d.Context(), bson.M{"eventId": id},
 			bson.M{"$set": bson.M{"startedAt": time.Now().Add(-5 * time.Minute)}}))
+		must(d.database.Collection("orionjs.pulse.deliveries").UpdateMany(d.Context(), bson.M{},
+			bson.M{"$set": bson.M{"createdAt": time.Now().Add(-5 * time.Minute)}}))
 		d.has(d.get(""), "<h1>No failed deliveries; jobs in shop has a handler that has run for 5m")
 		page := d.get("delivery?event=" + id)
 		worker := must(d.client.Show(d.Context(), operate.Ref{EventID: id})).Attempts[0].Worker
