@@ -49,7 +49,8 @@ func TestACloseThatWaitsForALockIsTimedFromTheReply(t *testing.T) {
 	if accusesOf(run.Journal, "I13", "expected worker-1 to close promptly") {
 		t.Error("a replica that waits for its write is called idle")
 	}
-	closed := slices.MaxFunc(eventsOf(t, run.Journal, journal.ProcessClosed), func(a, b journal.Event) int { return a.Step - b.Step })
+	closes := eventsOf(t, run.Journal, journal.ProcessClosed)
+	closed := closes[slices.IndexFunc(closes, func(e journal.Event) bool { return e.Process == 1 })]
 	late := edited(run.Journal, retimed(closed, closed.Time+2*time.Second))
 	violationIn(t, late, "I13", "idle since "+closed.Time.String())
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -72,15 +73,23 @@ func TestTheBackoffOfAServiceBeginsBetweenTheFailureAndTheRetrysCreation(t *test
 		Name: "order.created", Events: 1, Do: scenarios.Work{FailFirst: 1},
 		Options: engine.SubscribeOptions{OffsetReset: engine.Earliest, RetryDelay: time.Second},
 	}}}, scenarios.Bug{})
-	for _, due := range []time.Duration{0, late} {
-		if accusesOf(edited(run, unreported, retryShifted(late, due)), "I6", accusation) {
-			t.Errorf("want a backoff that begins %v after the failure to be accepted, got a violation", due)
+	var failed, due time.Duration
+	properties.Fold(run, func(s *properties.State, _ *journal.Event) {
+		if c := s.Attempt; c != nil && c.Before == nil && c.After.Number == 2 {
+			failed, due = c.After.CreatedAt, c.After.Due
+		}
+	})
+	const shortest, longest = time.Second, 1250 * time.Millisecond // with jitter
+	waits := func(wait time.Duration) edit { return retryShifted(late, failed+wait-due) }
+	for _, wait := range []time.Duration{shortest, longest + late} {
+		if accusesOf(edited(run, unreported, waits(wait)), "I6", accusation) {
+			t.Errorf("want a retry %v after the failure to be accepted, got a violation", wait)
 		}
 	}
-	for _, due := range []time.Duration{-time.Millisecond, late + time.Millisecond} {
-		violationIn(t, edited(run, unreported, retryShifted(late, due)), "I6", accusation)
+	for _, wait := range []time.Duration{shortest - time.Millisecond, longest + late + time.Millisecond} {
+		violationIn(t, edited(run, unreported, waits(wait)), "I6", accusation)
 	}
-	violationIn(t, edited(run, retryShifted(late, late)), "I6", accusation) // the engine's begins at the failure
+	violationIn(t, edited(run, waits(longest+late)), "I6", accusation) // the engine's begins at the failure
 }
 
 func TestTheLeaseOfAServiceEndsWhenItsRenewalSays(t *testing.T) {

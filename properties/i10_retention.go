@@ -119,10 +119,13 @@ func (s *State) wantedUntil(sub *Subscription, event *Event) (earliest, latest t
 	if !event.First.Legacy() {
 		published = s.stampedAt(event.First.Sequence)
 	}
+	if event.delay > 0 {
+		published = max(published, event.notBefore)
+	}
 	earliest = forever
 	for _, e := range s.Engines {
 		if e.Group == sub.Group && e.Prefix != unknownPrefix {
-			end := max(published, event.notBefore) + cmp.Or(e.KeepsEvents, forever/2)
+			end := published + cmp.Or(e.KeepsEvents, forever/2)
 			earliest, latest = min(earliest, end), max(latest, end+time.Second)
 		}
 	}

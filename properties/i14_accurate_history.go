@@ -42,7 +42,11 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 		interrupted := h.closing[event.Process] && causeClosed.begins(event.Data.(*journal.Problem).Error)
 		isAskedFor := causeUndiscovered.in(event.Data.(*journal.Problem).Error) && s.mayMissEvents(event.Process)
 		if !interrupted && !s.excused(byOption, isAskedFor) && !s.excused(byStall, s.stallMayCauseError(event.Process)) {
-			h.reported = append(h.reported, report{event, s.errorsSince(event.Process)})
+			since := s.errorsSince(event.Process)
+			if strings.Contains(event.Data.(*journal.Problem).Error, "was deleted; it is stored again") {
+				since = 0 // a process notices that when it next needs the subscription
+			}
+			h.reported = append(h.reported, report{event, since})
 		}
 		if problem := event.Data.(*journal.Problem).Error; causeEnginePanic.in(problem) ||
 			causeWrongPayload.begins(problem) && s.deposed < s.Now { // otherwise it may be reading from a deposed primary

@@ -521,13 +521,13 @@ func crash(point string, position faults.Position) faults.Fault {
 	}
 }
 
-// SilentHeartbeats stalls the first two heartbeats. A worker gives up on one and sends the next in
-// time, so it takes two to cost a lease.
+// SilentHeartbeats stalls the first three heartbeats. A worker gives up on one and sends the next in
+// time, so it takes all that fit into a lease to lose it.
 func SilentHeartbeats(point store.Point, position faults.Position, span time.Duration) []faults.Fault {
 	first := faults.Fault{Kind: faults.Stall, Process: faults.AnyProcess, Point: string(point), Position: position, Occurrence: 1, Span: span}
-	second := first
-	second.Occurrence = 2
-	return []faults.Fault{first, second}
+	second, third := first, first
+	second.Occurrence, third.Occurrence = 2, 3
+	return []faults.Fault{first, second, third}
 }
 
 func once(Variant) Expectation {

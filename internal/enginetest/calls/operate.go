@@ -98,6 +98,9 @@ func (a *actor) checkRetried(call Call, before snapshot, retried []deliveryKey) 
 			continue
 		}
 		now := after[i]
+		if document.Has(now.stored, "queuedKey") && document.Text(now.stored, "status") == "pending" && was.state(before.at).Retryable() {
+			continue // it waits for its turn in its key, which I2 and I8 time
+		}
 		sameAttempt := now.attempts == was.attempts && integer(now.last, "snoozes") == integer(was.last, "snoozes")
 		if sameAttempt && (was.state(before.at).Retryable() || now.waits(a.world.ServerNow())) {
 			a.broken("expected %q to give %v an attempt that is due; saw %v", call, was.deliveryKey, now.last)
