@@ -32,7 +32,7 @@ func (s noopHeartbeatStore) Run(ctx context.Context, command store.Command) (sto
 
 // The replies to two heartbeats are so late that the worker gives up a lease that it still holds.
 func TestSuccessAfterCancellationIsRecorded(t *testing.T) {
-	late := scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Unanswered, 25*time.Second)
+	late := scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Unanswered, 25*time.Second)[:2]
 	w, err := sim.New(sim.Config{Limit: 5 * time.Minute, Plan: faults.Plan{Faults: late}})
 	if err != nil {
 		t.Fatal(err)

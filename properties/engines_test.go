@@ -50,8 +50,11 @@ func TestACloseThatWaitsForALockIsTimedFromTheReply(t *testing.T) {
 		t.Error("a replica that waits for its write is called idle")
 	}
 	closes := eventsOf(t, run.Journal, journal.ProcessClosed)
-	closed := closes[slices.IndexFunc(closes, func(e journal.Event) bool { return e.Process == 1 })]
-	late := edited(run.Journal, retimed(closed, closed.Time+2*time.Second))
+	closed := closes[len(closes)-1]
+	withoutCaller := func(j *journal.Journal) { // whose script goes on after this early Close
+		j.Events = slices.DeleteFunc(j.Events, func(e journal.Event) bool { return e.Kind == journal.ProcessClosed && e != closed })
+	}
+	late := edited(run.Journal, withoutCaller, retimed(closed, closed.Time+2*time.Second))
 	violationIn(t, late, "I13", "idle since "+closed.Time.String())
 }
 

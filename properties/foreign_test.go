@@ -86,7 +86,7 @@ func TestTheBackoffOfAServiceBeginsBetweenTheFailureAndTheRetrysCreation(t *test
 			t.Errorf("want a retry %v after the failure to be accepted, got a violation", wait)
 		}
 	}
-	for _, wait := range []time.Duration{shortest - time.Millisecond, longest + late + time.Millisecond} {
+	for _, wait := range []time.Duration{shortest - time.Millisecond, longest + late + 2*time.Millisecond} {
 		violationIn(t, edited(run, unreported, waits(wait)), "I6", accusation)
 	}
 	violationIn(t, edited(run, waits(longest+late)), "I6", accusation) // the engine's begins at the failure

@@ -183,7 +183,7 @@ func TestLanesShowHandlerThatOutlivesItsLease(t *testing.T) {
 		}
 	}
 	if counts["lease expired"] != 1 || counts["lease success"] != 1 || counts["stale"] != 1 || counts["effect"] != 2 ||
-		counts["fault"] != 2 || counts["beat"] != 3 {
+		counts["fault"] != 3 || counts["beat"] != 3 {
 		t.Errorf("%v", counts)
 	}
 	if end["stale"] <= end["lease expired"] || math.Abs(end["stale"]-end["handler success"]) > 0.01 {

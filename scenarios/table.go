@@ -128,7 +128,7 @@ var deliveries = []Scenario{
 			"context. The lease was in fact renewed, so the worker itself records the " +
 			"attempt: as worker_lost, not as a handler error.",
 		Workload: Workload{ClientTimeout: noTimeout, Topics: []TopicLoad{{Do: Work{Time: time.Minute}}}},
-		Faults:   SilentHeartbeats(protocol.AttemptHeartbeat, faults.Unanswered, 25*time.Second),
+		Faults:   SilentHeartbeats(protocol.AttemptHeartbeat, faults.Unanswered, 25*time.Second)[:2],
 		Expect:   afterLostWorker(1, 0),
 	},
 	{

@@ -197,7 +197,7 @@ var rediscovery = faults.Plan{Faults: []faults.Fault{
 // shortRetention is a workload whose deliveries expire while a process that has scanned them is
 // stalled.
 var shortRetention = scenarios.Workload{
-	Replicas: 2, HistoryRetention: 2 * time.Second, StayFor: 5 * time.Minute,
+	Replicas: 2, HistoryRetention: 2 * time.Second, EventRetention: 2 * time.Second, StayFor: 5 * time.Minute,
 	Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 6 * time.Second}}},
 }
 

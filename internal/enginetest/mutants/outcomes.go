@@ -149,7 +149,7 @@ var ofOutcomes = []Mutant{
 		Caught:   "I14",
 		Workload: topics(scenarios.TopicLoad{Options: single, Do: scenarios.Work{Time: time.Minute}}),
 		Source:   []Rewrite{{`case r.cancelled`, `case false`}},
-		Faults:   scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Unanswered, 25*time.Second),
+		Faults:   scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Unanswered, 25*time.Second)[:2],
 	},
 	{
 		Name:   "old-order-lease",
