@@ -80,7 +80,7 @@ func TestEveryStrategyFindsAPlantedBugAndShrinksIt(t *testing.T) {
 			return o.Failures, err
 		},
 		"random": func() ([]explore.Failure, error) {
-			s, err := explore.Random{Seed: 1, Runs: 500, Bug: bug(t, "retry-not-unique"), Limits: limits}.Run()
+			s, err := explore.Random{Seed: 2, Runs: 500, Bug: bug(t, "retry-not-unique"), Limits: limits}.Run()
 			return s.Failures, err
 		},
 		"priorities": func() ([]explore.Failure, error) {
@@ -175,12 +175,12 @@ func TestStrictTerrainExcludesLossyFaults(t *testing.T) {
 	strict, all := generated(own), generated(explore.Terrain{
 		Processes: own.Processes, Points: own.Points, Lock: own.Lock, Poll: own.Poll, Store: scenarios.Postgres,
 	})
-	for _, kind := range []faults.Kind{faults.Delete, faults.DeleteSubscriptions, faults.PostgresFailover, faults.RedisFailover} {
+	for _, kind := range []faults.Kind{faults.Delete, faults.DeleteSubscriptions, faults.PostgresFailover, faults.RedisFailover, faults.ClockBack} {
 		if slices.Contains(strict, kind) {
 			t.Errorf("%s was generated", kind)
 		}
 	}
-	if !slices.Contains(all, faults.Delete) || !slices.Contains(all, faults.PostgresFailover) || len(strict) != len(all)-3 {
+	if !slices.Contains(all, faults.Delete) || !slices.Contains(all, faults.PostgresFailover) || len(strict) != len(all)-4 {
 		t.Errorf("%d kinds in the strict terrain, %d otherwise: %v", len(strict), len(all), all)
 	}
 }

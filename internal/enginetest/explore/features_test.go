@@ -17,7 +17,7 @@ func TestPairsCountWhatWasAtWork(t *testing.T) {
 		Topics: []scenarios.TopicLoad{{
 			Events: 2, Delay: time.Second, Options: engine.SubscribeOptions{Timeout: time.Second},
 			Do: scenarios.Work{Time: 2 * time.Second, SnoozeUntil: 4 * time.Second},
-		}},
+		}, {Name: "keyed", OrderingKeys: 1, Options: engine.SubscribeOptions{OrderByKey: true}}},
 	}
 	neverReached := scenarios.Workload{
 		Guard: scenarios.Redis, Topics: []scenarios.TopicLoad{{Options: engine.SubscribeOptions{Timeout: time.Hour}}},

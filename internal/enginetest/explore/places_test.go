@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
@@ -109,7 +110,8 @@ func TestEveryVisitedPointIsDeclared(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, window := range explore.Windows(outcome.Journal) {
-			ofCaller := strings.HasPrefix(window.Point, "driver.") // a transaction of the publisher
+			ofCaller := strings.HasPrefix(window.Point, "driver.") || // a transaction of the publisher
+				protocol.IsOperatorStep(store.Point(window.Point))
 			if !ofCaller && !slices.Contains(known, window.Point) {
 				t.Errorf("base %q reaches undeclared point %s", base.Name, window.Point)
 			}

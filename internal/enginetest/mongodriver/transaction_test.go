@@ -164,7 +164,7 @@ func delivered(w *sim.World) bool {
 
 // isOfPublisherToo reports whether a fault at the point could make the publisher repeat a deposit.
 func isOfPublisherToo(point string) bool {
-	return strings.HasPrefix(point, "startup.") || point == string(protocol.CollectScan)
+	return strings.HasPrefix(point, "startup.") || strings.HasPrefix(point, "collect.")
 }
 
 // windows returns a plan for each point at which a worker can crash or lose a message.

@@ -223,7 +223,7 @@ var decisiveRuns = []decisiveRun{
 			Replicas: 2, Publishers: 2, Upgrade: true, UpgradeAt: 80 * time.Second, Topics: topics{{Events: 8, Pause: 15 * time.Second}},
 		},
 		faults: []string{
-			"late-command process=worker-1 point=discovery.mark position=before occurrence=2 span=1m",
+			"late-command process=any point=discovery.mark position=before occurrence=1 span=1m",
 			"visibility-gap process=publisher point=event.publish position=before occurrence=7 span=40s",
 			"crash process=publisher point=event.publish position=before occurrence=8 span=1s",
 			"drop-notifications process=worker-1 count=15",
@@ -337,11 +337,11 @@ var decisiveRuns = []decisiveRun{
 	{why: "many failures with a TTL wait for longer than it", workload: failuresWithTTL(8, 40*time.Minute, false)},
 	{
 		why: "the removal of a failure's TTL arrives after its retry", workload: failuresWithTTL(1, 130*time.Second, false),
-		faults: []string{"late-command process=worker-2 point=retention.delivery span=1m"},
+		faults: []string{"late-command process=any point=retention.delivery span=1m"},
 	},
 	{
 		why: "the removal of a failure's TTL arrives after its dismissal", workload: failuresWithTTL(1, 130*time.Second, true),
-		faults: []string{"late-command process=worker-2 point=retention.delivery span=1m"},
+		faults: []string{"late-command process=any point=retention.delivery span=1m"},
 	},
 }
 
