@@ -60,6 +60,7 @@ type disturbance struct {
 	process     int // or allProcesses
 	harm        harm
 	from, until time.Duration
+	isWait      bool // for the locks of a transaction; nothing has failed
 }
 
 func (d disturbance) touches(process int) bool {
@@ -122,7 +123,7 @@ func (s *State) faultInjected(event *journal.Event, fault *journal.Fault) {
 
 // disturb records what acts like a fault of the process now.
 func (s *State) disturb(process int, h harm) {
-	s.disturbances = append(s.disturbances, disturbance{process, h, s.Now, s.Now})
+	s.disturbances = append(s.disturbances, disturbance{process: process, harm: h, from: s.Now, until: s.Now})
 }
 
 // disturbedUntil returns when the last disturbance of the process has ended or will end, or zero.
@@ -139,6 +140,12 @@ func (s *State) disturbedUntil(process int) (until time.Duration) {
 func (s *State) faultedSince(process int, t time.Duration) bool {
 	since := s.earliest(min(t, s.Now)) - s.reconnectDelay() // a date of a clock that is ahead can be later
 	return slices.ContainsFunc(s.disturbances, func(d disturbance) bool { return d.touches(process) && d.until >= since })
+}
+
+// struckSince is faultedSince without the waits for locks, whose ends the journal shows exactly.
+func (s *State) struckSince(process int, t time.Duration) bool {
+	since := s.earliest(t) - s.reconnectDelay()
+	return slices.ContainsFunc(s.disturbances, func(d disturbance) bool { return d.touches(process) && d.until >= since && !d.isWait })
 }
 
 // databaseFaultedSince is faultedSince for the faults that affect every process.

@@ -161,7 +161,7 @@ func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 	took := event.Time - request.since
 	drift := time.Duration(float64(request.timeout) * s.drift[event.Process].Hours() * 2)
 	slow := s.excused(byStall, s.stalledSince(event.Process, request.since)) ||
-		!s.checkedUnless(byFault, s.faultedSince(event.Process, request.since-2*s.longestLease()))
+		!s.checkedUnless(byFault, s.struckSince(event.Process, request.since-2*s.longestLease()))
 	switch {
 	case problem == "" && request.timeout > 0 && took > request.timeout+drift && !slow:
 		s.Violate("expected %s to close within %v; saw it take %v", name, request.timeout, took)

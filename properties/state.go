@@ -262,7 +262,7 @@ func (s *State) applied(event *journal.Event) {
 	}
 	if inBackground(event.Data.(*journal.Reply).Point) {
 		s.unblocked = true
-		s.disturbances = append(s.disturbances, disturbance{event.Process, outage, sent, s.Now})
+		s.disturbances = append(s.disturbances, disturbance{process: event.Process, harm: outage, from: sent, until: s.Now, isWait: true})
 	}
 }
 
