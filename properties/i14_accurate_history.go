@@ -43,8 +43,8 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 		isAskedFor := causeUndiscovered.in(event.Data.(*journal.Problem).Error) && s.mayMissEvents(event.Process)
 		if !interrupted && !s.excused(byOption, isAskedFor) && !s.excused(byStall, s.stallMayCauseError(event.Process)) {
 			since := s.errorsSince(event.Process)
-			if strings.Contains(event.Data.(*journal.Problem).Error, "was deleted; it is stored again") {
-				since = 0 // a process notices that when it next needs the subscription
+			if lastingDamage.MatchString(event.Data.(*journal.Problem).Error) {
+				since = 0
 			}
 			h.reported = append(h.reported, report{event, since})
 		}
@@ -247,6 +247,9 @@ func checkDelivery(s *State, delivery *Delivery, process int) {
 			delivery.ID, delivery.Status, last.Status)
 	}
 }
+
+// lastingDamage matches the errors about what stays as a fault has left it, until a process looks.
+var lastingDamage = regexp.MustCompile(`was deleted; it is stored again|found no such index`)
 
 var waitsForClaim = regexp.MustCompile(`event \S+ (waits|is waiting): `)
 

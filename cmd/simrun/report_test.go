@@ -44,7 +44,7 @@ func TestASweepReportsEachVariant(t *testing.T) {
 		t.Fatal(stderr)
 	}
 	results := readResults(t, folder)
-	if len(results) != 8 || slices.ContainsFunc(results, func(r reports.Result) bool { return r.Runs != 3 || len(r.Checks) < 18 }) {
+	if len(results) != 12 || slices.ContainsFunc(results, func(r reports.Result) bool { return r.Runs != 3 || len(r.Checks) < 18 }) {
 		t.Errorf("%d results", len(results))
 	}
 }

@@ -300,9 +300,9 @@ const Panicked = "panic in the engine"
 const PollerTask = "coordinator"
 
 // SkippedPolls is for how long a simulated engine may skip the polls of an idle world, at that time
-// of the run. In the first hour it makes them all.
+// of the run. In the first three hours it makes them all.
 func SkippedPolls(now time.Duration) time.Duration {
-	if now < time.Hour {
+	if now < 3*time.Hour {
 		return 0
 	}
 	return min(now/4, 6*time.Hour)
