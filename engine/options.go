@@ -52,9 +52,9 @@ type Options struct {
 
 	// EventRetention is how long an event is kept at least, after its publication and delay. The
 	// longest applies among that of its publisher and those of the topic's groups. A group's is
-	// that of the replica that has subscribed last. An event stays beyond that until every group has
-	// finished it, and while its topic has no group. Running engines delete it then, so a database
-	// without one keeps its events. Default 7 days; KeepForever keeps every event.
+	// that of the replica that has subscribed last. An event stays beyond that until every group
+	// has finished it, and while its topic has no group. Running engines delete it then, so a
+	// database without one keeps its events. Default 7 days; KeepForever keeps every event.
 	EventRetention time.Duration
 	// HistoryRetention is how long a delivery and its attempts are kept after it has succeeded, or
 	// was skipped or dismissed. A failed one stays until it is retried or dismissed. It must exceed

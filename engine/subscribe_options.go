@@ -88,8 +88,8 @@ type SubscribeOptions struct {
 	// rounded down to milliseconds. One below 1 ms counts as 1 ms, and the backoff is then capped
 	// at the longest wait that these options ask for.
 	RetryDelay time.Duration
-	// RetryMultiplier multiplies the wait before each further attempt. Default 2. Each wait is up to
-	// a quarter longer, or at the cap up to a fifth shorter, so that events which have failed
+	// RetryMultiplier multiplies the wait before each further attempt. Default 2. Each wait is up
+	// to a quarter longer, or at the cap up to a fifth shorter, so that events which have failed
 	// together are not retried together.
 	RetryMultiplier float64
 	// MaxConcurrency is how many handlers of this topic run at once in this process. Default

@@ -202,8 +202,8 @@ func (s *State) clockIsAhead() bool {
 	return slices.ContainsFunc(s.ahead, func(step clockStep) bool { return step.from <= s.Now && s.Now <= step.until })
 }
 
-// errorsSince returns from when on a fault can explain an error that the process gets now. A handler
-// that lost its lease causes errors for as long as it runs, and just after.
+// errorsSince returns from when on a fault can explain an error that the process gets now. A
+// handler that lost its lease causes errors for as long as it runs, and just after.
 func (s *State) errorsSince(process int) time.Duration {
 	since := s.Now
 	for _, h := range s.Handlers {

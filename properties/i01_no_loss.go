@@ -157,7 +157,8 @@ func checkAccountedFor(s *State, subscription *Subscription, event *Event) {
 // checkHasItsEvent judges a delivery that has just been created or retried.
 func checkHasItsEvent(s *State, d *Delivery) {
 	event := s.EventOf(d.EventID)
-	// A late command of a takeover that was rolled back can leave a delivery. The next one discards it.
+	// A late command of a takeover that was rolled back can leave a delivery. The next one discards
+	// it.
 	if s.SubscriptionOf(d.Group, d.Topic) == nil {
 		return
 	}
@@ -229,8 +230,8 @@ func (s *State) enginesOfLife(author Claimer) []*Engine {
 	return slices.DeleteFunc(slices.Clone(s.Engines), func(e *Engine) bool { return e.Process != author.Process || e.Life != author.Life })
 }
 
-// mayBeUnprotected reports whether an event can still have the TTL that Pulse has given it. Any open
-// engine removes that within a pass of the collector.
+// mayBeUnprotected reports whether an event can still have the TTL that Pulse has given it. Any
+// open engine removes that within a pass of the collector.
 func (s *State) mayBeUnprotected(subscription *Subscription, event *Event) bool {
 	isOfPulse := event.author.Process == 0 || event.Position.Legacy() || !s.reportsEngine(event.author.Process)
 	return isOfPulse && !s.collectorHadTime(event.prefix, max(event.Stored, subscription.since))

@@ -152,6 +152,9 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 		if this == nil || !s.Deserves(subscription, earlier) || !earlier.First.Before(this.First) || !sharesOrder(earlier.ID) {
 			continue
 		}
+		if earlier.Gone && firstDelivery(s, started.Group, earlier.ID) == nil { // I1 judges the deletion
+			continue
+		}
 		inconsistentScan := this.First.Legacy() && o.from <= earlier.Stored && earlier.Stored <= o.to && o.to > 0
 		if s.completedOnce(subscription, earlier.ID) || s.succeeded(started.Group, earlier.ID) {
 			s.checked()

@@ -12,10 +12,10 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// The bound is a lease and a few polls of the event's own group. It counts from when the event could
-// run: it is due, nothing before it in its order waits, and no handler of the group is running,
-// since that may hold the last worker. An operator's action restarts the clock, and a paused topic
-// has no bound. Without faults nothing waits for a lease, and mostly not for a poll.
+// The bound is a lease and a few polls of the event's own group. It counts from when the event
+// could run: it is due, nothing before it in its order waits, and no handler of the group is
+// running, since that may hold the last worker. An operator's action restarts the clock, and a
+// paused topic has no bound. Without faults nothing waits for a lease, and mostly not for a poll.
 // In a workload with a surge, new events then find every replica at its full capacity.
 var recovery = Property{
 	ID: "I8", Name: "recovery",

@@ -521,8 +521,8 @@ func crash(point string, position faults.Position) faults.Fault {
 	}
 }
 
-// SilentHeartbeats stalls the first three heartbeats. A worker gives up on one and sends the next in
-// time, so it takes all that fit into a lease to lose it.
+// SilentHeartbeats stalls the first three heartbeats. A worker gives up on one and sends the next
+// in time, so it takes all that fit into a lease to lose it.
 func SilentHeartbeats(point store.Point, position faults.Position, span time.Duration) []faults.Fault {
 	first := faults.Fault{Kind: faults.Stall, Process: faults.AnyProcess, Point: string(point), Position: position, Occurrence: 1, Span: span}
 	second, third := first, first

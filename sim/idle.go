@@ -78,7 +78,8 @@ func (w *World) idleTime() time.Duration {
 	return skip
 }
 
-// noteWrite ends the idleness, unless the write is one that idle engines make: of a lease or cursor.
+// noteWrite ends the idleness, unless the write is one that idle engines make: of a lease or
+// cursor.
 func (w *World) noteWrite(write *journal.Write) {
 	isOfWork := !strings.HasSuffix(write.Collection, ".subscriptions") && !strings.HasSuffix(write.Collection, ".coordination")
 	if !w.skipsIdlePolls() || !isOfWork && !protocol.IsOperatorStep(store.Point(write.Point)) {

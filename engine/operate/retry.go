@@ -178,7 +178,8 @@ func (c *Client) retry(
 	}
 	r.Unchanged += missed - gone
 	if s.byKey() {
-		if current, err = c.headsAmong(ctx, s, current, reply.Time); err != nil {
+		current, err = c.headsAmong(ctx, s, current, reply.Time)
+		if err != nil {
 			return err
 		}
 	}
@@ -221,8 +222,8 @@ func (d storedDelivery) retryObstacle(s subscription, events []storedEvent) stri
 	return ""
 }
 
-// retryDeadline is until when the delivery may be reopened. The collector may be about to delete the
-// event of a dismissed or skipped one, so the retry first has it kept for that long.
+// retryDeadline is until when the delivery may be reopened. The collector may be about to delete
+// the event of a dismissed or skipped one, so the retry first has it kept for that long.
 func (d storedDelivery) retryDeadline() bson.DateTime {
 	return bson.NewDateTimeFromTime(d.Now.Add(protocol.RetryDeadline))
 }

@@ -115,7 +115,8 @@ func (c *Client) timeToDiscover(ctx context.Context, ref Ref) (limit time.Durati
 	return limit, err
 }
 
-// waitsInKey reports whether the delivery has no current attempt because it has yet to be its key's head.
+// waitsInKey reports whether the delivery has no current attempt because it has yet to be its key's
+// head.
 func (d storedDelivery) waitsInKey() bool {
 	return d.key().Ordered && d.Status == statusPending && d.last().Number <= d.RetriedAfter
 }
@@ -138,8 +139,9 @@ func (d storedDelivery) checkSkip(ref Ref) error {
 	return nil
 }
 
-// skipAttempt commits a skip. Replicas treat the result as a permanent failure. A delivery that waits
-// in its key gets its attempt already ended, so the unique index decides a race with a replica.
+// skipAttempt commits a skip. Replicas treat the result as a permanent failure. A delivery that
+// waits in its key gets its attempt already ended, so the unique index decides a race with a
+// replica.
 func (c *Client) skipAttempt(d storedDelivery, request Request) store.Command {
 	failure := bson.D{
 		is("code", CodeSkipped), is("name", "Skipped"), is("permanent", true),

@@ -21,7 +21,8 @@ func TestLoadSheddingFailsNoAttempt(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			// Without the label RetryableError the driver does not resend, so the guard sees the refusal.
+			// Without the label RetryableError the driver does not resend, so the guard sees the
+			// refusal.
 			shed := bson.D{
 				{Key: "configureFailPoint", Value: "failCommand"}, {Key: "mode", Value: bson.M{"times": 1}},
 				{Key: "data", Value: bson.M{

@@ -14,7 +14,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// CreateFirstAttempts creates attempt 1 of new deliveries, and wakes the workers when these are due.
+// CreateFirstAttempts creates attempt 1 of new deliveries, and wakes the workers when these are
+// due.
 func (m *Maintenance) CreateFirstAttempts(ctx context.Context, topic *subscription.Topic, deliveries []lifecycle.Delivery,
 	now bson.DateTime) error {
 	if len(deliveries) == 0 {

@@ -81,7 +81,8 @@ func (m *Maintenance) repairKeysOf(ctx context.Context, topic *subscription.Topi
 		topic.Scans.NextKey = keys[len(keys)-1] + "\x00" // the next possible key
 		heads, err := m.promoteKeys(ctx, topic, keys)
 		found, repairErr := m.repairAll(ctx, heads.Attempted)
-		// A delivery that is no longer its key's head may hold an expired lease, and is not seen here.
+		// A delivery that is no longer its key's head may hold an expired lease, and is not seen
+		// here.
 		all = all.merge(found).merge(findings{repaired: err == nil && len(heads.Unattempted) > 0, leased: true, waiting: []string{topic.Name}})
 		if err := errors.Join(err, repairErr); err != nil {
 			return all, err

@@ -140,7 +140,8 @@ func (l *load) inAnyProcess(kind faults.Kind, point string, occurrence int, span
 	})
 }
 
-// manyKeys has three queues that outlast a poll, of which an operator skips and retries some events.
+// manyKeys has three queues that outlast a poll, of which an operator skips and retries some
+// events.
 func manyKeys(l *load) {
 	l.shrink(sizes.KeyPage)
 	l.Workload.OperateAt = 2 * time.Second
