@@ -33,7 +33,8 @@ func (s *State) reportsEngine(process int) bool {
 	return slices.ContainsFunc(s.Engines, func(e *Engine) bool { return e.Process == process && e.Prefix != unknownPrefix })
 }
 
-// ofEngine reports whether the write is to one of the four collections of an engine.
+// ofEngine reports whether the write is to an engine's events, subscriptions, deliveries or
+// history. Its fifth collection, coordination, does not count.
 func (s *State) ofEngine(write *journal.Write) bool {
 	for _, suffix := range []string{".events", ".subscriptions", ".deliveries", ".history"} {
 		if prefix, ok := strings.CutSuffix(write.Collection, suffix); ok {

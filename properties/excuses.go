@@ -7,8 +7,8 @@ type Excuse struct {
 	Sentence, Page string
 }
 
-// Excuses lists them all. Each needs a row in excuses_test.go, with a cause on each side of its
-// bound.
+// Excuses lists every Excuse. Each use of one needs a row in excuses_test.go, with a case that it
+// excuses and a case just beyond its bound, which it must not excuse.
 var Excuses []Excuse
 
 func excuse(name, page, sentence string) Excuse {

@@ -315,5 +315,6 @@ func (s *State) largestDrift() (share float64) {
 	return share
 }
 
-// goroutineSteps allows for the steps of ordinary goroutines, which take a microsecond each.
+// goroutineSteps is the slack in a deadline for running the code itself: each step of an ordinary
+// goroutine takes a microsecond of virtual time.
 const goroutineSteps = time.Millisecond

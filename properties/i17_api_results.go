@@ -140,8 +140,8 @@ func interruptedCaller(s *State, event *journal.Event) bool {
 	return h != nil && causeClosed.begins(h.cause)
 }
 
-// checkRefusal judges an error of Publish that does not say that its outcome is unknown. The caller
-// may then publish again.
+// checkRefusal checks that a Publish has stored nothing if its error does not report an unknown
+// outcome. Its caller may publish again after such an error, which would duplicate a stored event.
 func (a *apiResultsChecker) checkRefusal(s *State, event *journal.Event) {
 	publication := event.Data.(*journal.Publication)
 	began, sent := a.publishing[event.Task]

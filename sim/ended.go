@@ -52,7 +52,8 @@ func (d *Ended) Held(w *World, group, event string) bool {
 // codeSkipped is operate.CodeSkipped.
 const codeSkipped = "skipped"
 
-// holds reports whether head is a failure before the other delivery, in the same key's queue.
+// holds reports whether the delivery head blocks the other one: it comes earlier in the same key's
+// queue, has failed, and was neither skipped nor dismissed.
 func holds(head, other bson.D) bool {
 	for _, field := range []string{"consumerGroup", "topic", "queuedKey"} {
 		if document.Text(head, field) != document.Text(other, field) {

@@ -85,7 +85,8 @@ type fence struct {
 	condition bson.E
 }
 
-// notDismissed keeps the retry of a failed delivery from undoing a dismissal that it has not read.
+// notDismissed is the fence that matches only a delivery which is not dismissed. Without it, a
+// retry could undo a dismissal that came after the retry had read the delivery.
 var notDismissed = fence{protocol.RetryReopen, is(lifecycle.DismissedAt, doc("$exists", false))}
 
 // fencedBy returns a client whose writes have the fence.

@@ -34,7 +34,8 @@ const (
 	CloseGrace = time.Second
 	// CollectInterval is the longest time between two passes of the collector.
 	CollectInterval = 5 * time.Minute
-	// PassesPerRetention is how often within a short retention an engine asks for such a pass.
+	// PassesPerRetention is how many passes of the collector an engine asks for within its shortest
+	// retention, if that makes them more frequent than CollectInterval.
 	PassesPerRetention = 8
 	// MaxReviewWait bounds the time after which the collector reviews a held event again. That time
 	// is half of the event's age.

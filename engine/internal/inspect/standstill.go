@@ -13,9 +13,9 @@ import (
 )
 
 // A topic stands still if work that should run has not moved for a minute, or for three poll
-// intervals if that is longer. The cause does not matter, except for a pause: it can be a handler,
-// a failure, a delay, the database, or the lack of a replica. Replicas do not register, so all of
-// it is inferred from the dates of the work.
+// intervals if that is longer. The cause can be a handler, a failure, a delay, the database, or the
+// lack of a replica, but not a pause. Replicas do not register anywhere, so a standstill is
+// inferred from the dates of the stored events, deliveries and attempts.
 
 // Standstill is the state of a group's work on a topic.
 type Standstill struct {

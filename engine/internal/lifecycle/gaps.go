@@ -41,7 +41,8 @@ func (c *Commands) RecordGap(s Subscription, g Gap) store.Command {
 	}
 }
 
-// MarkGapReported marks the gap that the subscription had when it was read.
+// MarkGapReported records that a replica has reported the subscription's gap. It matches only the
+// gap that was read, so one that the collector has extended since is reported again.
 func (c *Commands) MarkGapReported(s Subscription, by string) store.Command {
 	return store.Command{
 		Point: protocol.DiscoveryMark, Kind: store.Update, Collection: c.Subscriptions,

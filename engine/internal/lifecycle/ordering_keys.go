@@ -22,8 +22,9 @@ import (
 const (
 	// OrderingKey is a field of events, and of the deliveries and attempts of such a group.
 	OrderingKey = "orderingKey"
-	// QueuedKey repeats a delivery's OrderingKey until it is finished. It does not change between
-	// pending and failed, so one index range has a key's queue, and no query can miss its head.
+	// QueuedKey is a copy of a delivery's OrderingKey, which it has while it is in its key's queue.
+	// Pending and failed deliveries both have it, so the queue is one range of an index, and a
+	// query cannot miss a head whose status changes while it runs.
 	QueuedKey = "queuedKey"
 
 	// IndexKeys has the deliveries with a QueuedKey, by key and then in the topic's order.

@@ -86,7 +86,8 @@ func disconnect(client *mongo.Client) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		// The limit ends only the command endSessions. The connections are closed in any case.
+		// The timeout cuts short only the command endSessions, which Disconnect sends first.
+		// Disconnect closes the connections in any case.
 		_ = calltimeout.Run(context.Background(), time.Second, client.Disconnect)
 	}()
 	select {
