@@ -65,6 +65,7 @@ type Options struct {
 	// ExpireUnfinished loses this group's work to bound the storage, as Pulse does: the group holds
 	// no event beyond its retention, and its failed deliveries go after HistoryRetention. It costs
 	// no other group an event. In a publisher, it lets the events of a topic without a group go.
+	// It does not apply to a topic that the group orders by key.
 	ExpireUnfinished bool
 	// PollInterval is how often a process scans for work and runs recovery without a notification.
 	// Default 3 s, at least 1 ms, at most 24 h.

@@ -147,6 +147,55 @@ func TestADeliveryBehindItsKeysHeadCanBeSkipped(t *testing.T) {
 	})
 }
 
+func TestARetriedEventWaitsForTheEarlierOnesOfItsKey(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		_, ledger, ids := s.holdKey(time.Second)
+		second := operate.Ref{EventID: ids[1]}
+		for range 2 {
+			s.done(s.operator().Skip(s.ctx, second, onCall))
+			s.done(s.operator().Retry(s.ctx, second, onCall))
+		}
+		s.wait(time.Minute)
+		s.want("handled while the head holds the key", ledger, "[b:[b1 b2]]")
+		s.done(s.operator().Retry(s.ctx, operate.Ref{EventID: ids[0]}, onCall))
+		s.wait(time.Minute)
+		s.want("handled", ledger, "[a:[a1 a2 a3] b:[b1 b2]]")
+	})
+}
+
+func TestExpireUnfinishedFreesNoKey(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		options, ledger := quietly("billing"), s.ledger(0)
+		options.ExpireUnfinished, options.EventRetention, options.HistoryRetention = true, 10*time.Second, 10*time.Second
+		ledger.failing = "a1"
+		eng := s.engine(options)
+		s.subscribe(eng, keyOrdered, ledger.handle)
+		ids := s.publishAll(eng, keyed("a1", "a2")...)
+		s.wait(8 * time.Minute)
+		s.want("handled after the retention", ledger, "[]")
+		ledger.failing = ""
+		s.done(s.operator().Retry(s.ctx, operate.Ref{EventID: ids[0]}, onCall))
+		s.wait(time.Minute)
+		s.want("handled", ledger, "[a:[a1 a2]]")
+	})
+}
+
+func TestATakeoverIsRefusedIfAHeadHasFailedAndItsWorkerDied(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		ledger := s.ledger(0)
+		ledger.failing = "a1"
+		eng := s.engine(s.failingAt("billing", protocol.DeliveryFail))
+		s.subscribe(eng, keyOrdered, ledger.handle)
+		s.publishAll(eng, keyed("a1", "a2")...)
+		s.wait(10 * time.Second)
+		options := engine.SubscribeOptions{OrderByKey: true, Replaces: "billing"}
+		_, err := jobs.Subscribe(s.ctx, s.engine(quietly("next")), options, ledger.handle)
+		s.wantText("Subscribe", err, "retry or dismiss")
+		s.wait(time.Minute)
+		s.want("handled", ledger, "[]")
+	})
+}
+
 func TestARetriedOldEventWaitsForItsKeysRunningHandler(t *testing.T) {
 	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 		_, ledger, ids := s.holdKey(40 * time.Second)

@@ -46,7 +46,9 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 	defaultStart := asked.OffsetReset == "" && options.Replaces == ""
 	replica := lifecycle.ReplicaOptions{
 		EventRetention: storedDuration(e.options.EventRetention), HistoryRetention: policy.Retention,
-		Timeout: storedDuration(options.Timeout), ExpireUnfinished: e.options.ExpireUnfinished,
+		Timeout: storedDuration(options.Timeout),
+		// A deleted failure would free its key, and the events behind it would have expired.
+		ExpireUnfinished: e.options.ExpireUnfinished && !options.OrderByKey,
 	}
 	e.process.Host.Enter(func() {
 		e.listen()

@@ -108,7 +108,7 @@ var deliveries = []Scenario{
 	{
 		Name:  "heartbeat-stall",
 		Title: "a worker's heartbeat hangs, it loses its lease, and its late success is fenced out",
-		Story: "The handler works for 36 s and ignores its context. Two heartbeats hang, so its lease of " +
+		Story: "The handler works for 36 s and ignores its context. Three heartbeats hang, so its lease of " +
 			"30 s expires: the attempt becomes worker_lost and another worker runs the next one. When the " +
 			"stale handler returns, its success carries a token that no longer matches, and is refused. At " +
 			"most once: the delivery ends without another run.",

@@ -16,9 +16,9 @@
 // policy, and less than half of that policy's retention behind cluster time. Such an event has
 // never had a delivery:
 //
-//  1. The collector deletes the delivery of a stored event only once the cursor has passed that, and
-//     it reads the policy with the cursor. The policy was stored before the event's first stamp, so
-//     no earlier retention applies.
+//  1. The collector deletes the delivery of a stored event only once the cursor has passed that,
+//     and it reads the policy with the cursor. The policy was stored before the event's first
+//     stamp, so no earlier retention applies.
 //  2. Under this policy, no delivery goes before the first stamp plus half of the retention,
 //     whatever the clock that has dated its end. See lifecycle.Policy.AuditDeadline.
 //  3. The collector has read a cluster time after that deadline. So has a TTL index, whose deletion

@@ -104,9 +104,14 @@ func (h *handover) refuseHeldKeys(ctx context.Context) error {
 	}
 	found, err := h.read(ctx, h.commands.FindProgress(h.topic, true))
 	if len(found) > 0 && len(lifecycle.DecodeProgress(found[0]).Failed) > 0 {
-		return h.refuse("a group in which no failure holds an ordering key of topic " + h.topic + "; resume it if it is paused, and retry or dismiss those first")
+		return h.errHeldKey()
 	}
 	return err
+}
+
+func (h *handover) errHeldKey() error {
+	return h.refuse("a group in which no failure holds an ordering key of topic " + h.topic +
+		"; resume it if it is paused, and retry or dismiss those first")
 }
 
 // requireStillRetired fails if an operator has rolled back during the takeover: what it has read
@@ -403,6 +408,8 @@ func (h *handover) unfinished(ctx context.Context, deliveries []lifecycle.Delive
 			due[delivery.EventID] = lifecycle.Attempt{DueAt: delivery.UpdatedAt, Error: attempt.Error}
 		case attempt.Number == 0 || h.old.Policy.Unfinished(attempt):
 			due[delivery.EventID] = attempt
+		case delivery.Key.Ordered && attempt.Status != lifecycle.Success && attempt.ErrorCode != lifecycle.CodeSkipped:
+			return nil, h.errHeldKey() // it has failed, and only lacks the write that says so
 		}
 	}
 	return due, err

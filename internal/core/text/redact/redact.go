@@ -15,7 +15,7 @@ const Mask = "xxxxx"
 // betweenFields ends a string of compact JSON, which has no white space.
 const betweenFields = `","`
 
-const secretOption = `(?i)([?&;]\w*(?:password|secret|token|authMechanismProperties)=)`
+const secretOption = `(?i)([?&;](?:[\w-]*(?:password|secret|token|authMechanismProperties|api[_-]?key|signature)|sig)=)`
 
 var (
 	userinfo = regexp.MustCompile(`(?s)^((?:[\w+.-]*:/+)?[^:]*:)(.*)@`)

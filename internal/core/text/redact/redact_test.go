@@ -63,6 +63,7 @@ func TestAURLEndsWithItsFieldOfJSON(t *testing.T) {
 func TestASecretIsMaskedBesideItsName(t *testing.T) {
 	for _, form := range []string{
 		"STRIPE_SECRET_KEY=% PORT=80 ./worker", "PGPASSWORD='%' psql", `--worker "API_KEY=% ./worker"`, "--worker=DB_PASS=%",
+		"GET https://bank.example/charges?api_key=%&n=1", "https://bank.example/a?n=1&sig=%",
 		"worker --api-key % --fast", "worker -v --token=%", `{"user":"ada","password":"%"}`, "Authorization: Bearer %",
 		"curl -H 'X-Api-Key: %'",
 	} {
