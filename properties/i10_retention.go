@@ -262,13 +262,20 @@ func checkEventExpiry(s *State, event *Event) {
 	kept, published := s.virtual(event.Expires)-event.Stored-event.delay, false
 	// A publisher extrapolates the server's time by its own clock, which may run fast.
 	gained := time.Duration(event.Stored.Hours() * float64(s.drift[event.author.Process]))
+	// It counts from its request for that time, so a delayed reply makes it keep events longer.
+	longer := s.jump
+	for _, d := range s.disturbances {
+		if d.touches(event.author.Process) {
+			longer += d.until - d.from
+		}
+	}
 	for _, e := range s.Engines {
 		if e.Process != event.author.Process || e.Prefix != event.prefix {
 			continue
 		}
 		published = true
 		if e.KeepsEvents == 0 && event.Expires == 0 ||
-			event.Expires != 0 && max(kept-s.jump-e.KeepsEvents, e.KeepsEvents-kept)-gained < expiryTolerance {
+			event.Expires != 0 && max(kept-longer-e.KeepsEvents, e.KeepsEvents-kept)-gained < expiryTolerance {
 			return
 		}
 	}

@@ -21,12 +21,9 @@ func TestClosingAnEngineInALiveProcessViolatesNothing(t *testing.T) {
 		plan  string
 		build func(*simtest.World)
 	}{
-		"its change stream fails to open": {551170, `
-			fault freeze process=billing point=startup.indexes.create position=unanswered occurrence=4 span=1ms
-			fault partition process=shop point=stream.open position=before occurrence=1 span=1ms
-			choose step=82 take=4
-			choose step=83 take=4
-			choose step=86 take=2`, publishAndClose},
+		"it only publishes": {1, noFaults, publishAndClose},
+		"its change stream fails to open": {
+			1, "fault partition process=shop point=stream.open position=before occurrence=1 span=1ms", subscribeAndClose},
 		"the next engine opens much later": {1, noFaults, reopenLater},
 		"the next engine finds a slow database": {
 			1, "fault slow-database process=shop point=event.publish position=before occurrence=1 span=10ms", reopenLater},
@@ -84,6 +81,17 @@ func swallowErrors(w *simtest.World, closeSilentEngine bool) {
 		}
 		p.Wait(ctx)
 		return nil
+	})
+}
+
+// subscribeAndClose closes an engine while it opens its change stream.
+func subscribeAndClose(w *simtest.World) {
+	w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
+		eng, err := openBilling(ctx, p, 0)
+		if err != nil {
+			return err
+		}
+		return eng.Close(ctx)
 	})
 }
 
