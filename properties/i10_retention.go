@@ -262,11 +262,10 @@ func checkEventExpiry(s *State, event *Event) {
 	kept, published := s.virtual(event.Expires)-event.Stored-event.delay, false
 	// A publisher extrapolates the server's time by its own clock, which may run fast.
 	gained := time.Duration(event.Stored.Hours() * float64(s.drift[event.author.Process]))
-	// It counts from its request for that time, so a delayed reply makes it keep events longer.
-	longer := s.jump
+	// A fault can also delay the reply with that time, or the write after the date is computed.
 	for _, d := range s.disturbances {
 		if d.touches(event.author.Process) {
-			longer += d.until - d.from
+			gained += d.until - d.from
 		}
 	}
 	for _, e := range s.Engines {
@@ -275,7 +274,7 @@ func checkEventExpiry(s *State, event *Event) {
 		}
 		published = true
 		if e.KeepsEvents == 0 && event.Expires == 0 ||
-			event.Expires != 0 && max(kept-longer-e.KeepsEvents, e.KeepsEvents-kept)-gained < expiryTolerance {
+			event.Expires != 0 && max(kept-s.jump-e.KeepsEvents, e.KeepsEvents-kept)-gained < expiryTolerance {
 			return
 		}
 	}
