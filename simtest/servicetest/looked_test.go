@@ -150,6 +150,36 @@ func TestLastAnswerAfterAFaultIsCompared(t *testing.T) {
 	}}.open, "")
 }
 
+func TestAnswerIsComparedAlthoughPartOfAWordLooksLikeAnExemptName(t *testing.T) {
+	answering := func(field string) opener {
+		return flowing{flow: posting("/quote"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+			value := 4999
+			if do(db, "exists", "prices").Err() != nil {
+				value = 0
+			}
+			return fmt.Sprintf(`{%q: %d}`, field, value), db.SAdd(ctx, "quotes", "ada").Err()
+		}}.open
+	}
+	for _, field := range []string{"settled_cents", "entries", "spending"} {
+		wantFindings(t, failedCalls, answering(field), "POST /quote is answered with another body."+field)
+	}
+	for _, field := range []string{"cacheTTL", "max_retries", "mailsSent"} {
+		wantPass(t, failedCalls, answering(field), "")
+	}
+}
+
+func TestTimeThatIsLeftMayDifferInAnAnswer(t *testing.T) {
+	for _, field := range []string{"seconds_left", "expiresIn"} {
+		wantPass(t, simtest.Options{}, flowing{flow: posting("/hold"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+			if err := db.SetNX(ctx, "seat", "ada", 24*time.Hour).Err(); err != nil {
+				return "", err
+			}
+			left, err := db.PTTL(ctx, "seat").Result()
+			return fmt.Sprintf(`{%q: %d}`, field, left/time.Second), err
+		}}.open, "")
+	}
+}
+
 func TestRowsOfABrokenUploadMustBeThereAfterItsRetry(t *testing.T) {
 	importing := func(checksError bool) opener {
 		const once = `if redis.call("sadd", "imported", 7) == 0 then return 0 end return redis.call("rpush", "customers", unpack(ARGV))`
@@ -185,7 +215,22 @@ func TestRandomValueThatEachReferenceReplacesMustChange(t *testing.T) {
 	if len(found) != 1 || found[0].Harms[0] != "redis:ada.hash keeps its old value" {
 		t.Fatalf("%q", namesOfFindings(found))
 	}
+	if want := "POST /password loses redis:ada"; found[0].Name != want {
+		t.Errorf("the finding is %q, want %q", found[0].Name, want)
+	}
 	wantFindings(t, failedCalls, withApprovals(changing(true), late))
+}
+
+func TestLostRandomValueIsBlamedOnTheStepThatReplacesIt(t *testing.T) {
+	open := onRedisFlow(func(db *redis.Client, step string) error {
+		if step == "password" {
+			if isNew, err := do(db, "sadd", "changes", 7).Bool(); !isNew {
+				return err
+			}
+		}
+		return do(db, "hset", "ada", "hash", rand.Text()).Err()
+	}, "/signup", "/password")
+	wantFindings(t, failedCalls, open, "POST /password stops halfway and loses redis:ada")
 }
 
 func TestRowMustNotReferToNothingAfterAStepThatIsNotRetried(t *testing.T) {

@@ -6,21 +6,32 @@ package judge
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
+// These match the result of wordsOf. A short word must stand alone, since "settled" has "ttl" in it,
+// and "spending" has "pending".
 var (
 	// progressField matches the fields in which an answer says how the request has gone.
-	progressField = regexp.MustCompile(`(?i)status|location|message|err|warn|degraded|partial|stale|fallback|` +
-		`cache|queued|pending|sent|notified|delivered|created|duplicate|already|replay`)
+	progressField = regexp.MustCompile(`status|\blocation|message|\berr|error|warn|degraded|partial|stale|fallback|` +
+		`cache|queued|\bpending|\b(un|re)?sent\b|notified|delivered|created|duplicate|already|replay`)
 	// verdictField matches those that do so by a word, and may have an amount instead.
-	verdictField = regexp.MustCompile(`(?i)^body$|state|result|outcome|source`)
+	verdictField = regexp.MustCompile(`^body$|state|result|outcome|source`)
 	// effortField matches those that measure the request itself.
-	effortField = regexp.MustCompile(`(?i)took|elapsed|duration|latency|_ms$|ttl|expires|uptime|attempt|tries|retry`)
+	effortField = regexp.MustCompile(`took|elapsed|duration|latency|\bms$|expires|uptime|attempt|\btries|retries|retry`)
+	// countdownField matches those that say how much time is left. Any delay changes them.
+	countdownField = regexp.MustCompile(`\b(p?ttl|expires in|retry after|` +
+		`(time|ms|secs?|seconds|minutes) (left|remaining)|remaining (time|ms|secs?|seconds|minutes))\b`)
 )
+
+var wordBreak = regexp.MustCompile(`(\p{Ll})(\p{Lu})|[^\pL]+`)
+
+// wordsOf turns a path such as "body.cacheTTL" into "body cache ttl".
+func wordsOf(path string) string { return strings.ToLower(wordBreak.ReplaceAllString(path, "$1 $2")) }
 
 // wrongAnswers is for a run that has left the usual state.
 func (l *Library) wrongAnswers(got *observed.Observation, id scene.ID) (all []outcome.Outcome) {
@@ -54,13 +65,13 @@ func (l *Library) wrongAnswer(s observed.Step, index int, usual *Reference) outc
 	paths := slices.DeleteFunc(told.differsFrom(want), func(path string) bool {
 		isOfRepeat := told[path] == again[path] || (again[path] != want[path] && s.Copies[0].Tries > 1)
 		isRandom := outcome.IsMasked(want[path]) && told[path] != "" && told[path] != "0" // it may look like a word
-		return isOfRepeat || isRandom || effortField.MatchString(path) || !l.agreeOn(usual, index, path)
+		return isOfRepeat || isRandom || effortField.MatchString(wordsOf(path)) || !l.agreeOn(usual, index, path)
 	})
 	// An answer that says what has gone wrong is true, although it is not the usual one.
 	isCandid := slices.ContainsFunc(paths, func(path string) bool {
 		_, isUsual := want[path]
 		isWords := figure.FindString(told[path]) != told[path]
-		return !isUsual || progressField.MatchString(path) || (isWords && verdictField.MatchString(path))
+		return !isUsual || progressField.MatchString(wordsOf(path)) || (isWords && verdictField.MatchString(wordsOf(path)))
 	})
 	var all []outcome.Difference
 	for _, path := range paths {

@@ -75,7 +75,8 @@ type Write struct {
 }
 
 // WorkOf reads the survey, which has the state between its steps, and its calls with their lines.
-func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form, ignored *outcome.Ignored) (w Work) {
+// renewals has those of each step, which no comparison of two states shows.
+func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form, renewals map[int][]outcome.Renewal, ignored *outcome.Ignored) (w Work) {
 	writesIn := func(from, to int, describe func(observed.Call, *Write)) (all []Write) {
 		for _, c := range survey.Calls {
 			if (c.IsDurable || c.OnFile != "") && from <= c.Event && c.Event < to {
@@ -97,6 +98,9 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 		before := form.Apply(survey.Between[i])
 		task := &w.Steps[i]
 		task.Undone = slices.DeleteFunc(form.Compare(nil, after, before), func(d outcome.Difference) bool { return len(d.Records) == 0 })
+		if len(renewals[i]) > 0 {
+			task.Undone = append(task.Undone, outcome.Of(form.NotRenewed(renewals[i], survey.Between[i], survey.Between[i])...)...)
+		}
 		task.Writes = writesIn(step.Released().Event, end, func(c observed.Call, write *Write) {
 			isThis := func(other observed.Call) bool { return other.Event == c.Event }
 			write.InBackground = !slices.ContainsFunc(step.Handling, isThis)

@@ -258,7 +258,7 @@ func (l *learner) learnWork(slow *probe) {
 
 // workOf reads from the survey what each step does, and from the repeats what it does twice.
 func (t *Table) workOf(survey *observed.Observation, library *judge.Library, ignored *outcome.Ignored) origin.Work {
-	work := origin.WorkOf(survey, t.workload.Outline, library.Form, ignored)
+	work := origin.WorkOf(survey, t.workload.Outline, library.Form, library.Renewals, ignored)
 	work.OfSetup = append(work.OfSetup, t.ofSetup...)
 	for step := range work.Steps {
 		id, s := t.workload.Repeat(step)

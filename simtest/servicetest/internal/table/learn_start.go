@@ -119,7 +119,7 @@ func (p *probe) otherCourse(usual *probe) error {
 func (l *learner) compareWithFresh(resumed *probe, fresh []*probe) error {
 	reference := referenceOf(rows.InAnyOrder, fresh)
 	form := new(judge.Library).Learn(&l.Approvals.Ignored, reference)
-	work := origin.WorkOf(fresh[0].Observation, l.workload.Outline, form, &l.Approvals.Ignored)
+	work := origin.WorkOf(fresh[0].Observation, l.workload.Outline, form, nil, &l.Approvals.Ignored)
 	harms := slices.DeleteFunc(form.Compare(reference.Before, reference.Ends[0], form.Apply(resumed.State)), func(d outcome.Difference) bool {
 		// The answers have no records. They are the same, although their steps may have new names.
 		return !slices.ContainsFunc(d.Records, func(r outcome.Record) bool { return !work.IsBookkeeping(d.Source, r) })
@@ -145,6 +145,6 @@ func (l *learner) learnFirstStart(own *furtherRace, survey *observed.Observation
 	}
 	references := withStart(l.samplesOfStart(probes), []*judge.Reference{referenceOf(rows.InAnyOrder, probes)})
 	own.library.Form = own.library.Learn(&l.Approvals.Ignored, references...)
-	own.steps = &steps{origin.WorkOf(survey, o, own.library.Form, &l.Approvals.Ignored), survey}
+	own.steps = &steps{origin.WorkOf(survey, o, own.library.Form, own.library.Renewals, &l.Approvals.Ignored), survey}
 	return nil
 }
