@@ -13,8 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
-// These match the result of wordsOf. A short word must stand alone, since "settled" has "ttl" in it,
-// and "spending" has "pending".
+// These match the result of wordsOf. A short word must stand alone, since "settled" has "ttl" in
+// it, and "spending" has "pending".
 var (
 	// progressField matches the fields in which an answer says how the request has gone.
 	progressField = regexp.MustCompile(`status|\blocation|message|\berr|error|warn|degraded|partial|stale|fallback|` +
