@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
+	//lint:ignore SA1019 Only this package tells whether a session has had a network error.
 	driversession "go.mongodb.org/mongo-driver/v2/x/mongo/driver/session"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -151,6 +152,7 @@ func translateIn(session *mongo.Session, kind store.Kind, err error) error {
 // hadNetworkError reports whether the driver has marked the session as dirty. It assumes so with a
 // version of the driver that keeps the mark elsewhere.
 func hadNetworkError(session *mongo.Session) bool {
+	//lint:ignore SA1019 See the import.
 	inner, err := privateField[driversession.Client](session, "clientSession")
 	return err != nil || (inner.Server != nil && inner.Server.Dirty)
 }
