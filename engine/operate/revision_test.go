@@ -141,6 +141,17 @@ func TestABulkRetryKeepsADismissalThatItHasNotRead(t *testing.T) {
 	})
 }
 
+func TestARemovalIsRefusedAfterAnotherOperatorsResume(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		must(0, s.Close())
+		s.changes(1, 0)(pauseLedger(s, s.Client, request))
+		s.changes(1, 0)(s.Client.Remove(ctx, outage.Ledger, dryRun))
+		s.changes(1, 0)(resumeLedger(s, s.Client, operate.Request{By: "other", Reason: "in use"}))
+		s.fails(operate.ErrRefused, "not paused")(s.Client.Remove(ctx, outage.Ledger, request))
+		must(s.Client.Show(ctx, billing(s.Entries[0])))
+	})
+}
+
 func TestAnActionOnManyTakesNoRevision(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		fenced, invalid := operate.Request{DryRun: true, Revision: "1"}, s.fails(operate.ErrInvalid, "Request.Revision")

@@ -55,6 +55,39 @@ func TestAConfirmationLetsTheOperatorChooseAMessage(t *testing.T) {
 	}
 }
 
+func TestALongConfirmationOpensAtItsTop(t *testing.T) {
+	atDesk(t, failOnce, func(d *desk) {
+		id := d.fail("declined: 2001", "declined: 3000")[0]
+		d.lacks(d.get("retry-all"), "autofocus")
+		d.has(d.get("retry?event="+id), "autofocus")
+	})
+}
+
+func TestAnOldFormDoesNotDismissAllAfterARetry(t *testing.T) {
+	atDesk(t, failOnce, func(d *desk) {
+		ids := d.fail("a", "b")
+		form := d.get("dismiss-all")
+		must(d.client.Retry(d.Context(), operate.Ref{EventID: ids[0]}, byOther))
+		d.has(d.submit(d.Context(), "dismiss-all", form), "has changed nothing", "would dismiss 1 ")
+		if d.count(operate.Dismissed) != 0 {
+			d.Error("a delivery is dismissed")
+		}
+	})
+}
+
+func TestAnOldFormForAllRetryingDoesNotUndoASkip(t *testing.T) {
+	atDesk(t, engine.SubscribeOptions{Unordered: true, RetryDelay: time.Hour}, func(d *desk) {
+		ids := d.publish(operate.Retrying, 2, "later", "later")
+		must(0, d.engine.Close(d.Context()))
+		form := d.get("retry-all?state=retrying")
+		must(d.client.Skip(d.Context(), operate.Ref{EventID: ids[0]}, byOther))
+		d.has(d.submit(d.Context(), "retry-all", form), "Retried 1 ")
+		if d.count(operate.Skipped) != 1 {
+			d.Error("the skip is undone")
+		}
+	})
+}
+
 func TestAnOldFormOrLinkDoesNotUndoADismissal(t *testing.T) {
 	atDesk(t, failOnce, func(d *desk) {
 		id := d.fail("a")[0]

@@ -61,6 +61,10 @@ func (c *console) list(r *http.Request) (v view, err error) {
 	if errors.Is(err, operate.ErrNotFound) && trim(v.Query, "group", "topic") {
 		v.Filter, v.Page, err = c.readPage(r.Context(), v.Query)
 	}
+	// So may a key, which is unknown if nothing matches.
+	if err == nil && len(v.Page.Deliveries) == 0 && !v.Query.Has("after") && trim(v.Query, "key") {
+		v.Filter, v.Page, err = c.readPage(r.Context(), v.Query)
+	}
 	if err == nil {
 		v.Title = capital(string(v.Filter.State)) + " deliveries"
 		v.Summary, err = c.client.Summarize(r.Context(), v.Filter)

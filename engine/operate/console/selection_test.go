@@ -92,12 +92,18 @@ func (d *desk) publish(state operate.State, want int, texts ...string) []string 
 		messages = append(messages, engine.Message[string]{Data: text})
 	}
 	ids := must(jobs.PublishAll(d.Context(), d.engine, messages))
+	d.await(state, want)
+	return ids
+}
+
+// await returns once that many deliveries are in the state.
+func (d *desk) await(state operate.State, want int) {
+	d.Helper()
 	for deadline := time.Now().Add(time.Minute); d.count(state) != want; time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			d.Fatalf("%d deliveries are %s, want %d", d.count(state), state, want)
 		}
 	}
-	return ids
 }
 
 // fail stores a failed delivery for each text, and stops the replica.
