@@ -70,6 +70,11 @@ func search(operations []*operation, maxSteps int) decision {
 	}
 	entries := make([]porcupine.Operation, 0, len(operations)+1)
 	for i, o := range operations {
+		// An unanswered renewal can only forbid a later reap, so it may as well have been lost. A
+		// partitioned worker sends many, and the search would try each subset.
+		if o.verb == renews && o.result == unknown && !o.mismatched {
+			continue
+		}
 		ret := int64(o.ret)
 		if o.ret == never {
 			ret = int64(last + 2 + i)

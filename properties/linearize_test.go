@@ -233,7 +233,7 @@ func anyOrder(state leaseState, left []*operation) bool {
 func TestExhaustedSearchIsUndecided(t *testing.T) {
 	history := []*operation{op(1, 2, claims, 1, "a", matched)}
 	for i := range 12 {
-		history = append(history, during(time.Duration(i), 0, op(3+i, 0, renews, 1, "a", unknown)))
+		history = append(history, during(time.Duration(i), 0, op(3+i, 19, renews, 1, "a", matched)))
 	}
 	history = append(history, op(20, 21, claims, 1, "b", matched))
 	if got := search(history, 100); got != undecidable {
@@ -253,20 +253,20 @@ func TestExhaustedSearchIsUndecided(t *testing.T) {
 }
 
 func TestOnlyAnExhaustedSearchExcusesAContradiction(t *testing.T) {
-	withLostRenewals := func(n int) (verdict Verdict) {
+	withOverlappingRenewals := func(n int) (verdict Verdict) {
 		h := newHistory()
 		h.operations = []*operation{op(1, 2, claims, 1, "a", matched), op(50, 51, claims, 1, "b", matched)}
 		for i := range n {
-			h.operations = append(h.operations, during(time.Duration(i), 0, op(3+i, 0, renews, 1, "a", unknown)))
+			h.operations = append(h.operations, during(time.Duration(i), 0, op(3+i, 49, renews, 1, "a", matched)))
 		}
 		(&linearizabilityChecker{h}).Finish(&State{verdict: &verdict, Journal: &journal.Journal{}})
 		return verdict
 	}
 	n := 0
-	for ; n < 40 && withLostRenewals(n).Status() == Violated; n++ {
+	for ; n < 40 && withOverlappingRenewals(n).Status() == Violated; n++ {
 	}
-	if v := withLostRenewals(n); n < 4 || v.Exercise().String() != "1 excused (step limit)" {
-		t.Errorf("with %d lost renewals: %+v", n, v)
+	if v := withOverlappingRenewals(n); n < 4 || v.Exercise().String() != "1 excused (step limit)" {
+		t.Errorf("with %d overlapping renewals: %+v", n, v)
 	}
 }
 
