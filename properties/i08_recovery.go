@@ -2,6 +2,7 @@ package properties
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -309,7 +310,7 @@ func (b *recoveryChecker) bound(s *State, sub *Subscription, event *Event, touch
 
 // largestDrift is the share by which the worst clock runs fast or slow.
 func (s *State) largestDrift() (share float64) {
-	for _, perHour := range s.drift {
+	for _, perHour := range slices.Sorted(maps.Values(s.drift)) {
 		share = max(share, perHour.Hours())
 	}
 	return share

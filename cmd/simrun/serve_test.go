@@ -170,8 +170,8 @@ func engineIndexes(t *testing.T, client *mongo.Client) (collections []bson.D) {
 		}
 		collections = append(collections, bson.D{{Key: "collection", Value: name}, {Key: "indexes", Value: indexes}})
 	}
-	if len(collections) != 4 {
-		t.Fatalf("the engine made %v; want 4 collections", names)
+	if len(collections) != 5 {
+		t.Fatalf("the engine made %v; want 5 collections", names)
 	}
 	return collections
 }

@@ -170,7 +170,13 @@ func (s *service) sample(events int) ([]*player.Round, error) {
 	rounds := make([]*player.Round, samples)
 	var group errgroup.Group
 	for i := range samples {
-		trial := player.Sample(events, i == samples-1 && (s.queue == nil || s.benches() == 1))
+		restarts := i == samples-1 && (s.queue == nil || s.benches() == 1)
+		if restarts { // if it ran first, all three could have the same processes
+			if err := group.Wait(); err != nil {
+				return nil, err
+			}
+		}
+		trial := player.Sample(events, restarts)
 		group.Go(func() (err error) {
 			for range sampleTries { // a stall can cost a lease, and so is a fault
 				rounds[i], err = s.pool.try(trial)

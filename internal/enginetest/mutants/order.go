@@ -124,7 +124,7 @@ var ofOrder = []Mutant{
 			noNoticeDelay,
 			noRescan,
 			// Two short delays widen the race.
-			{`ids := lifecycle.Map(deliveries,`, `_ = p.Host.Sleep(p.Context, 5e6); ids := lifecycle.Map(deliveries,`},
+			{`ids := lifecycle.Map(deliveries,`, `_ = m.Host.Sleep(m.Context, 5e6); ids := lifecycle.Map(deliveries,`},
 			{
 				`e.Report(e.leases.Release(`,
 				`if head != nil { _ = e.Host.Sleep(e.Context, 2*batchDelay) }; e.Report(e.leases.Release(`,

@@ -153,10 +153,16 @@ func TestTheEngineImportsNothingOfTheHarness(t *testing.T) {
 	}
 }
 
-// Only once, which classifies errors by their gRPC code, and grpcidem need gRPC and protobuf.
-func TestOtherGuardsLinkNeitherGRPCNorProtobuf(t *testing.T) {
-	arguments := []string{"list", "-deps", "./engine/idempotency"}
-	for _, name := range []string{"httpidem", "engineidem", "enginemongo", "enginepg", "redisstore", "mongoclaims", "lease"} {
+// Only once, which classifies errors by their gRPC code, and grpcidem need gRPC. A guard of events
+// gets protobuf with the engine, which stores messages in their wire format.
+func TestOtherGuardsLinkNoGRPCAndProtobufOnlyWithTheEngine(t *testing.T) {
+	wantNoImport(t, "google.golang.org/", "", "httpidem", "redisstore", "lease")
+	wantNoImport(t, "google.golang.org/g", "engineidem", "enginemongo", "enginepg", "mongoclaims") // grpc and genproto
+}
+
+func wantNoImport(t *testing.T, prefix string, guards ...string) {
+	arguments := []string{"list", "-deps"}
+	for _, name := range guards {
 		arguments = append(arguments, "./engine/idempotency/"+name)
 	}
 	list := exec.Command("go", arguments...)
@@ -166,7 +172,7 @@ func TestOtherGuardsLinkNeitherGRPCNorProtobuf(t *testing.T) {
 		t.Fatalf("go list printed %q: %v", out, err)
 	}
 	for path := range strings.FieldsSeq(string(out)) {
-		if strings.HasPrefix(path, "google.golang.org/") {
+		if strings.HasPrefix(path, prefix) {
 			t.Errorf("a guard links %s", path)
 		}
 	}
