@@ -168,10 +168,12 @@ func engineIndexes(t *testing.T, client *mongo.Client) (collections []bson.D) {
 			}
 			indexes = append(indexes, index[1:]) // without v
 		}
-		collections = append(collections, bson.D{{Key: "collection", Value: name}, {Key: "indexes", Value: indexes}})
+		if len(indexes) > 0 {
+			collections = append(collections, bson.D{{Key: "collection", Value: name}, {Key: "indexes", Value: indexes}})
+		}
 	}
-	if len(collections) != 5 {
-		t.Fatalf("the engine made %v; want 5 collections", names)
+	if len(collections) != 4 {
+		t.Fatalf("the engine made %v; want 4 collections with indexes", names)
 	}
 	return collections
 }
