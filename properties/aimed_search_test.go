@@ -20,11 +20,11 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -311,7 +311,7 @@ func (a *aimedSearch) report(c explore.Case, violation properties.Violation) {
 
 func savedRun(t *testing.T, c explore.Case) string {
 	var text strings.Builder
-	saved := reports.Replay{Workload: c.Workload, Plan: c.Plan, Seed: c.Seed}
+	saved := savedrun.File{Workload: c.Workload, Plan: c.Plan, Seed: c.Seed}
 	if err := saved.Write(&text); err != nil {
 		t.Fatal(err)
 	}
@@ -339,7 +339,7 @@ func keptKills(t *testing.T) (cases []explore.Case) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		kept, err := reports.ReadReplay(strings.NewReader(string(text)))
+		kept, err := savedrun.Read(strings.NewReader(string(text)))
 		if err != nil {
 			t.Fatalf("%s: %v", file, err)
 		}

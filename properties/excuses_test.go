@@ -134,7 +134,7 @@ func TestAStallNamesOnlyTheProcessesWithRunnableTasks(t *testing.T) {
 		if !is {
 			continue
 		}
-		named := j.Stalled[e.Step]
+		named := advance.Stalled
 		if stalls := advance.Ready > 0 && advance.Span > 0; stalls != (len(named) > 0) || len(named) > advance.Ready {
 			t.Errorf("%+v names %v", advance, named)
 		}
@@ -144,15 +144,15 @@ func TestAStallNamesOnlyTheProcessesWithRunnableTasks(t *testing.T) {
 		for _, process := range named { // it runs before the world is next idle
 			next := slices.IndexFunc(j.Events[i+1:], func(e journal.Event) bool {
 				advance, is := e.Data.(*journal.Advance)
-				return is && advance.Ready == 0 || e.Kind == journal.Resumed && e.Process == process
+				return is && advance.Ready == 0 || e.Kind == journal.Resumed && j.ProcessName(e.Process) == process
 			})
 			if j.Events[i+1+next].Kind != journal.Resumed {
-				t.Errorf("step %d names %s, which had nothing to run", e.Step, j.ProcessName(process))
+				t.Errorf("step %d names %s, which had nothing to run", e.Step, process)
 			}
 		}
 	}
 	if single == 0 {
-		t.Errorf("no stall touched a single process: %v", j.Stalled)
+		t.Error("no stall touched a single process")
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/calls"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -66,7 +66,7 @@ func TestGeneratedCallsShrinkToARunThatReplays(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	saved, err := reports.ReadReplay(file)
+	saved, err := savedrun.Read(file)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/calls"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -104,7 +104,7 @@ func (c generatedCase) explain(folder string) (string, error) {
 		return "", err
 	}
 	var saved strings.Builder
-	if err := reports.NewRegression(run).Write(&saved); err != nil {
+	if err := savedrun.NewRegression(run).Write(&saved); err != nil {
 		return "", err
 	}
 	file, err := os.CreateTemp(folder, "fencepost-calls-*.txt")

@@ -9,8 +9,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim"
 )
@@ -43,7 +43,7 @@ func TestMaintenanceAndSweepsAreNoBusyLoop(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	kept, err := reports.ReadReplay(file)
+	kept, err := savedrun.Read(file)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,8 +64,11 @@ func stall(end time.Duration, processes ...int) edit { return longStall(end-tick
 
 func longStall(from, to time.Duration, processes ...int) edit {
 	return func(j *journal.Journal) {
-		step := add(j, journal.Event{Kind: journal.Advanced, Time: to, Data: &journal.Advance{Span: to - from, Ready: 1}})
-		j.Stalled = map[int][]int{step: processes}
+		advance := &journal.Advance{Span: to - from, Ready: 1}
+		for _, process := range processes {
+			advance.Stalled = append(advance.Stalled, j.ProcessName(process))
+		}
+		add(j, journal.Event{Kind: journal.Advanced, Time: to, Data: advance})
 	}
 }
 

@@ -11,13 +11,13 @@ import (
 // without any bug. In a chaos run it is a pause of the machine or the database.
 type stall struct {
 	from, to  time.Duration
-	processes []int // nil if the journal names none: then it touches all
+	processes []string // nil if the journal names none: then it touches all
 }
 
 // recordStall records the event if it is a stall.
 func (s *State) recordStall(event *journal.Event) {
 	if advance, is := event.Data.(*journal.Advance); is && advance.Ready > 0 && advance.Span > 0 {
-		s.stalls = append(s.stalls, stall{event.Time - advance.Span, event.Time, s.Journal.Stalled[event.Step]})
+		s.stalls = append(s.stalls, stall{event.Time - advance.Span, event.Time, advance.Stalled})
 	}
 }
 
@@ -37,7 +37,7 @@ func (s *State) stallTime(process int, from, to time.Duration) (sum time.Duratio
 	}
 	from, to = from-s.recoveryTime(), s.latest(to)
 	for _, st := range s.stalls {
-		touched := process == allProcesses || st.processes == nil || slices.Contains(st.processes, process)
+		touched := process == allProcesses || st.processes == nil || slices.Contains(st.processes, s.Journal.ProcessName(process))
 		if touched && st.to >= from && st.from <= to {
 			sum += st.to - st.from
 		}

@@ -11,11 +11,11 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
-	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -111,10 +111,10 @@ func TestARunWithSmallSizesIsSavedAndReplayed(t *testing.T) {
 		t.Fatal(err)
 	}
 	var file bytes.Buffer
-	if err := reports.NewRegression(run).Write(&file); err != nil {
+	if err := savedrun.NewRegression(run).Write(&file); err != nil {
 		t.Fatal(err)
 	}
-	saved, err := reports.ReadReplay(&file)
+	saved, err := savedrun.Read(&file)
 	if err != nil {
 		t.Fatal(err)
 	}

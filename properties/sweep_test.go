@@ -9,11 +9,11 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
-	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -125,7 +125,7 @@ func (r *round) finish(t *testing.T, err error) {
 	}
 	for _, smallest := range explore.ShrinkEach(slices.Concat(r.failures...)) {
 		var saved strings.Builder
-		if err := reports.NewRegression(smallest.Outcome.Run).Write(&saved); err != nil {
+		if err := savedrun.NewRegression(smallest.Outcome.Run).Write(&saved); err != nil {
 			t.Fatal(err)
 		}
 		t.Errorf("%s\nsave this shrunk run in a file, and run \"go run ./cmd/simrun replay FILE\":\n%s", smallest.Violation, &saved)

@@ -2,7 +2,9 @@ package reports_test
 
 import (
 	"bytes"
+	"compress/gzip"
 	"errors"
+	"io"
 	"math"
 	"os"
 	"path/filepath"
@@ -14,7 +16,9 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
+	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/reports/internal/sample"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -38,49 +42,8 @@ func TestTimelineMatchesGolden(t *testing.T) {
 	}
 }
 
-func TestReplayFilesRoundTrip(t *testing.T) {
-	recorded := reports.NewReplay(sample.Run(t, "crash-after-side-effect"))
-	var file bytes.Buffer
-	if err := recorded.Write(&file); err != nil {
-		t.Fatal(err)
-	}
-	text := file.String()
-	read, err := reports.ReadReplay(&file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var again bytes.Buffer
-	if err := read.Write(&again); err != nil {
-		t.Fatal(err)
-	}
-	if again.String() != text {
-		t.Error("writing what was read gives another file")
-	}
-	if _, err := read.Again(scenarios.Bug{}); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestBrokenReplayFilesAreRefusedWithTheLine(t *testing.T) {
-	for _, c := range []struct{ text, want string }{
-		{"", "cut short"},
-		{"something else\n", `"something else"`},
-		{"fencepost-replay 4\nworkload {}\n", "Another version of Fencepost"},
-		{"fencepost-replay 3\nseed x\njournal\n{}\n", "line 2"},
-		{"fencepost-replay 3\nvariant often\njournal\n{}\n", "line 2"},
-		{"fencepost-replay 3\nscenario no-faults\nfault explode\njournal\n{}\n", "explode"},
-		{"fencepost-replay 3\nscenario no-faults\njournal\n", "cut short"},
-		{"fencepost-replay 3\nscenario no-faults\nseed 1\nhash ab\njournal\n{}\n", "cut short"},
-	} {
-		_, err := reports.ReadReplay(strings.NewReader(c.text))
-		if !errors.Is(err, reports.ErrReplayFile) || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("ReadReplay(%q) = %v; want %q", c.text, err, c.want)
-		}
-	}
-}
-
 func TestSummaryReportsUntriggeredFaultsAndMissingExpectation(t *testing.T) {
-	recorded, err := reports.ReadReplay(strings.NewReader("fencepost-replay 3\nworkload {}\nseed 1\n" +
+	recorded, err := savedrun.Read(strings.NewReader("fencepost-replay 3\nworkload {}\nseed 1\n" +
 		"fault write-conflict process=any point=handler.start position=before occurrence=1\n"))
 	if err != nil {
 		t.Fatal(err)
@@ -234,5 +197,43 @@ func TestMarkdownOmitsAnUnknownNumberOfRuns(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(dir, "summary.md"))
 	if err != nil || !strings.Contains(string(text), "| go test pay |  |") {
 		t.Errorf("%v\n%s", err, text)
+	}
+}
+
+func TestReleasedRunsOpenFromTheirJournals(t *testing.T) {
+	for name, want := range map[string]string{
+		"crash-after-side-effect": "records E1, attempt 1: worker_lost",
+		"idem-stale-owner-fenced": "redis.claim: takeover",
+		"pg-failover-forgets":     `side effect "row" is`,
+		"failover-rollback":       "member 2 is elected primary",
+		"dropped-notification":    "notification about E1: drop-notifications",
+	} {
+		for _, file := range []string{"d7c17bf/runs/" + name + ".txt.gz", "8c02526/runs/" + name + ".txt.gz"} {
+			t.Run(file, func(t *testing.T) {
+				packed, _ := os.ReadFile("../tests/stored/testdata/" + file)
+				in, err := gzip.NewReader(bytes.NewReader(packed))
+				if err != nil {
+					t.Fatal(err)
+				}
+				saved, err := savedrun.Read(in)
+				if err != nil {
+					t.Fatal(err)
+				}
+				run, err := saved.Stored()
+				if err != nil {
+					t.Fatal(err)
+				}
+				var page, timeline strings.Builder
+				err = errors.Join(
+					reports.PageOf(run, scenarios.Bug{}, reports.Checked(run, scenarios.Bug{})).Write(&page),
+					reports.Timeline(&timeline, run.Journal), reports.Moment(io.Discard, run.Journal, 300))
+				if err != nil || !strings.Contains(timeline.String(), want) || !strings.Contains(page.String(), saved.Hash) {
+					t.Errorf("%v; want %q in\n%s", err, want, &timeline)
+				}
+				if found := properties.Violations(run.Journal); len(found) > 0 {
+					t.Errorf("the run passed when it was saved, and now: %v", found)
+				}
+			})
+		}
 	}
 }

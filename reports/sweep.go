@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/tables/page"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -256,7 +257,7 @@ func (e example) save(path string, run *scenarios.Run) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
 		return err
 	}
-	saved := NewRegression(run)
+	saved := savedrun.NewRegression(run)
 	saved.Mutant = e.mutant.Name
 	return writeFile(path, saved.Write)
 }

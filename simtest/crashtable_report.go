@@ -152,7 +152,7 @@ func (s *worldSearch) printFindings(records []runner.Explained) []runner.Explain
 		s.t.Log(count)
 	}
 	// A report's page and a kept plan are named in the block.
-	isBrief := s.report.isBrief() && !attribute.WantsRecords() && *reportDir == "" && os.Getenv(keepVariable) == ""
+	isBrief := s.report.isBrief() && !attribute.UnderGate() && *reportDir == "" && os.Getenv(keepVariable) == ""
 	for i := range table.Findings {
 		found := &table.Findings[i]
 		failure, isTraced := crashtable.FailureOf(found)
@@ -222,7 +222,7 @@ func (c checkID) commandsOf(found *crashtable.Finding, record *runner.Explained)
 // timelineForReport returns "" unless the gate runs the test, whose report has room for a timeline.
 func timelineForReport(failure *finding.Failure) string {
 	var text strings.Builder
-	if attribute.WantsRecords() && failure.Outcome.Journal != nil {
+	if attribute.UnderGate() && failure.Outcome.Journal != nil {
 		_ = writeFailureTimeline(&text, failure, maxLines) // a strings.Builder does not fail
 	}
 	return text.String()
@@ -242,7 +242,7 @@ func tellFinding(found *crashtable.Finding, record *runner.Explained, isEarly, i
 		fmt.Fprintf(&text, "note      %s\n", found.Note)
 	}
 	switch {
-	case attribute.WantsRecords():
+	case attribute.UnderGate():
 		text.WriteString(timelineForReport(failure))
 	case found.Crash.IsZero() && isEarly && found.Note == "": // the note explains it
 		_ = writeFailureTimeline(&text, failure, linesOfFinding)

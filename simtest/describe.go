@@ -52,7 +52,7 @@ func describeRecord(record *runner.Explained) string {
 	switch {
 	case (Options{}).withReplay().Plan != "":
 		limit = wholeTimeline
-	case !record.Window.IsZero() && !attribute.WantsRecords():
+	case !record.Window.IsZero() && !attribute.UnderGate():
 		limit = linesBesideWindow
 	}
 	return describeWith(record.Failure, record.Story, record.Window, limit)

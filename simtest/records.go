@@ -23,7 +23,7 @@ func failWith(t testing.TB, record runner.Record) {
 // done only for the gate.
 func withIssuers(found runner.Explained) runner.Record {
 	s, ok := found.Failure.Subject.(subject)
-	if ok && attribute.WantsRecords() && found.Failure.Outcome.Journal != nil {
+	if ok && attribute.UnderGate() && found.Failure.Outcome.Journal != nil {
 		found.Issuers = finding.CallersOf(s, found.Failure.Outcome).SourcesOfFault()
 	}
 	return found.Record

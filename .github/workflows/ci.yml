@@ -68,7 +68,7 @@ jobs:
             ~/.cache/fencepost/overlay
           key: go-${{ github.sha }}
 
-  # The crash table on MongoDB's own image. testcontainers starts it, and fails without Docker.
+  # The crash table on MongoDB's own image. It fails without Docker.
   table:
     runs-on: ubuntu-latest
     timeout-minutes: 20

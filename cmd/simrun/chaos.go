@@ -11,11 +11,11 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/chaos"
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -27,7 +27,7 @@ var chaosCommand = &command{
 Values of --mongodb:
   model               the MongoDB model, in a process of its own
   local, local=1      a temporary replica set of 3 members, or 1; needs mongod
-  container[=IMAGE]   MongoDB in Docker (default mongo:7)
+  container[=IMAGE]   MongoDB in a container (default mongo:7); needs docker
   env[=NAME]          the URI in FENCEPOST_TEST_MONGODB_URI, or in NAME
   mongodb://...       your replica set; a database is created and dropped`,
 	examples: `  simrun chaos --scenario crash-after-side-effect

@@ -12,9 +12,9 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
+	"github.com/fencepost-sim/fencepost/internal/chaos"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/revision"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos"
 )
 
 var gateCommand = &command{

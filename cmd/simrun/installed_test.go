@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/museum"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/museum"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 

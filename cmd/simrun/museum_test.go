@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/museum"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/museum"
 )
 
 func TestAnExhibitHasItsPage(t *testing.T) {

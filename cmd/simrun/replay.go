@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 )
 
 var replayCommand = &command{
@@ -43,7 +43,7 @@ func (o *replayOptions) check(c *call) error {
 	}
 	if c.flags.mutant == nil && o.At == 0 && o.To == 0 {
 		// A source mutant needs a build of its own. The replay reports an unknown name.
-		c.flags.mutant, _ = lookupMutant(reports.MutantOf(c.args[0]))
+		c.flags.mutant, _ = lookupMutant(savedrun.MutantOf(c.args[0]))
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"html"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -66,24 +65,17 @@ func TestTheReportOfAMutantsSearchAgreesWithTheTerminal(t *testing.T) {
 	}
 }
 
-// wantPageLeadsWithItsViolation checks a saved run under another name, and as earlier releases
-// wrote it, with the invariant only in its name.
+// wantPageLeadsWithItsViolation checks a saved run under a name that does not have its invariant.
 func wantPageLeadsWithItsViolation(t *testing.T, saved string) {
 	t.Helper()
 	name, text := filepath.Base(saved), readFile(t, saved)
 	id := strings.Split(name, "-")[1]
-	comment := "# violation " + id + "\n"
-	wantParts(t, text, comment)
-	for name, text := range map[string]string{"renamed.txt": text, name: strings.Replace(text, comment, "", 1)} {
-		path, report := filepath.Join(t.TempDir(), name), t.TempDir()
-		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
-			t.Fatal(err)
-		}
-		simrun("replay", path, "--report", report)
-		verdict := verdictOfPage.FindStringSubmatch(readFile(t, filepath.Join(report, "index.html")))
-		if verdict == nil || !strings.Contains(verdict[1], id+" ") {
-			t.Errorf("%s was saved for %s, and its page says %q", name, id, verdict)
-		}
+	wantParts(t, text, "\nviolation "+id+"\n")
+	report := t.TempDir()
+	simrun("replay", planFile(t, text), "--report", report)
+	verdict := verdictOfPage.FindStringSubmatch(readFile(t, filepath.Join(report, "index.html")))
+	if verdict == nil || !strings.Contains(verdict[1], id+" ") {
+		t.Errorf("%s was saved for %s, and its page says %q", name, id, verdict)
 	}
 }
 

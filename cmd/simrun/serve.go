@@ -13,8 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/dumps"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
 )
 
 var serveCommand = &command{

@@ -18,8 +18,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/netguard"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/netguard"
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 )
 
@@ -95,8 +95,8 @@ func TestACallThatNeverSucceedsIsNotCompared(t *testing.T) {
 	mock := httptest.NewServer(http.NotFoundHandler())
 	defer mock.Close()
 	out := wantJobsTable(t, exitViolated, []string{"-silent", "-charge", "careless"},
-		"--only", "crash-after-side-effect", "--mock", "pay.example="+mock.URL)
-	wantParts(t, out, "POST pay.example/charges gets the status 404", "INCONCLUSIVE")
+		"--only", "crash-after-side-effect", "--mock", "pay.example="+mock.URL, "--mock", "mial.example="+mock.URL)
+	wantParts(t, out, "POST pay.example/charges gets the status 404", "INCONCLUSIVE", "check the spelling: mial.example")
 }
 
 func TestAFieldOfTheJobAndAnotherDatabaseAreCompared(t *testing.T) {

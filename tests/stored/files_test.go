@@ -12,7 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
-	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 )
 
 // step matches each line of a plan that makes something happen.
@@ -43,7 +43,7 @@ func TestSavedRunsOpenWhole(t *testing.T) {
 		if filepath.Ext(path) == ".gz" {
 			text = string(must(io.ReadAll(must(gzip.NewReader(strings.NewReader(text))))))
 		}
-		saved, err := reports.ReadReplay(strings.NewReader(text))
+		saved, err := savedrun.Read(strings.NewReader(text))
 		if err == nil && saved.Hash != "" {
 			_, err = saved.Stored() // which verifies the hash
 		}

@@ -1,64 +1,72 @@
-// Package container starts a MongoDB replica set in a container.
+// Package container starts a MongoDB replica set in a container, with the docker command. A client
+// library would add over a hundred packages to the build of simrun.
 package container
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
+	"os"
+	"os/exec"
 	"path"
 	"strings"
 	"time"
 
-	"github.com/testcontainers/testcontainers-go"
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"github.com/fencepost-sim/fencepost/internal/backend/child"
 )
 
 // Image is the default image. MongoDB 8 refuses to start on some kernels from Linux 6.19 on.
 const Image = "mongo:7"
 
-// ErrNoDocker is wrapped by the error of Start if Docker is unavailable.
-var ErrNoDocker = errors.New("no Docker runs here")
+// Port is the port of the server inside its container.
+const Port = "27017/tcp"
 
-const (
-	port = "27017/tcp"
-	// startTimeout is how long a replica set may take to elect a primary.
-	startTimeout = 30 * time.Second
-)
+// StartTimeout is how long a replica set may take to elect a primary.
+const StartTimeout = 30 * time.Second
+
+// Arguments returns the arguments for an image. One with "mongo" in its name is treated as
+// MongoDB's own. Any other must serve a replica set on Port by itself, as "simrun serve" does.
+func Arguments(image string) []string {
+	if strings.Contains(path.Base(image), "mongo") {
+		return []string{"--replSet", "rs0"}
+	}
+	return nil
+}
 
 // Start runs an image, and returns the connection string of its replica set and a function that
-// removes the container. An image with "mongo" in its name is treated as MongoDB's official one.
-// Any other must serve a replica set on port 27017 by itself, as "simrun serve" does.
+// removes the container. The container is also removed if this process is killed.
 func Start(ctx context.Context, image string) (uri string, remove func() error, err error) {
-	provider, err := testcontainers.NewDockerProvider(testcontainers.WithLogger(noLog{}))
+	host, binding := "127.0.0.1", "127.0.0.1::"+Port // the server has no password
+	if remote := remoteHost(); remote != "" {
+		host, binding = remote, Port
+	}
+	name := "fencepost-" + strings.ToLower(rand.Text())
+	removal := []string{"rm", "--force", "--volumes", name}
+	cancelRemoval, err := child.AtExit("docker", removal...)
 	if err != nil {
-		return "", nil, fmt.Errorf("%w: %w", ErrNoDocker, err)
+		return "", nil, err
 	}
-	if err := errors.Join(provider.Health(ctx), provider.Close()); err != nil {
-		return "", nil, fmt.Errorf("%w: %w", ErrNoDocker, err)
+	remove = func() error {
+		defer cancelRemoval()
+		_, err := docker(context.WithoutCancel(ctx), removal...)
+		return err
 	}
-	request := testcontainers.GenericContainerRequest{Started: true, Logger: noLog{}}
-	request.Image, request.ExposedPorts = image, []string{port}
-	if strings.Contains(path.Base(image), "mongo") {
-		request.Cmd = []string{"--replSet", "rs0"}
+	run := []string{"run", "--detach", "--name", name, "--publish", binding, "--", image}
+	if _, err := docker(ctx, append(run, Arguments(image)...)...); err != nil {
+		_ = remove() // there may be no container, or no Docker
+		return "", nil, fmt.Errorf("container %s: %w", image, err)
 	}
-	running, err := testcontainers.GenericContainer(ctx, request)
-	remove = func() error { return testcontainers.TerminateContainer(running, testcontainers.StopTimeout(0)) }
-	if err != nil && strings.Contains(err.Error(), "new reaper") {
-		err = fmt.Errorf("%w (testcontainers removes what is left behind by a container of its own; "+
-			"TESTCONTAINERS_RYUK_DISABLED=true does without)", err)
-	}
-	if err != nil {
-		return "", nil, errors.Join(fmt.Errorf("container %s: %w", image, err), remove())
-	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	address, err := awaitAddress(ctx, running)
+	port, err := publishedPort(ctx, name)
 	if err == nil {
-		uri = "mongodb://" + address + "/?directConnection=true"
-		err = initiate(ctx, uri)
+		uri, err = AwaitPrimary(ctx, net.JoinHostPort(host, port))
 	}
 	if err != nil {
 		return "", nil, errors.Join(fmt.Errorf("container %s: %w", image, err), remove())
@@ -66,34 +74,41 @@ func Start(ctx context.Context, image string) (uri string, remove func() error, 
 	return uri, remove, nil
 }
 
-// awaitAddress waits until the server listens. It also tries localhost, because testcontainers
-// guesses the wrong host inside a container that runs its own Docker.
-func awaitAddress(ctx context.Context, running testcontainers.Container) (address string, err error) {
-	dockerHost, err := running.Host(ctx)
-	if err != nil {
-		return "", err
+// remoteHost returns the other machine on which DOCKER_HOST says that Docker runs, or "".
+func remoteHost() string {
+	daemon, err := url.Parse(os.Getenv("DOCKER_HOST"))
+	if err != nil || daemon.Hostname() == "localhost" || net.ParseIP(daemon.Hostname()).IsLoopback() {
+		return ""
 	}
-	mapped, err := running.MappedPort(ctx, port)
-	if err != nil {
-		return "", err
-	}
-	for dialer := (net.Dialer{Timeout: time.Second}); ctx.Err() == nil; time.Sleep(pollInterval) {
-		for _, host := range []string{"localhost", dockerHost} {
-			address = net.JoinHostPort(host, mapped.Port())
-			connection, err := dialer.DialContext(ctx, "tcp", address)
-			if err == nil {
-				return address, connection.Close()
-			}
-		}
-	}
-	return "", fmt.Errorf("it does not listen at %s after %v", address, startTimeout)
+	return daemon.Hostname()
 }
 
-const pollInterval = 50 * time.Millisecond
+func publishedPort(ctx context.Context, name string) (string, error) {
+	bindings, err := docker(ctx, "port", name, Port)
+	if err != nil {
+		return "", err
+	}
+	first, _, _ := strings.Cut(bindings, "\n")
+	_, port, err := net.SplitHostPort(strings.TrimSpace(first))
+	return port, err
+}
 
-type noLog struct{}
+// docker runs the docker command, and returns its output.
+func docker(ctx context.Context, args ...string) (string, error) {
+	out, err := exec.CommandContext(ctx, "docker", args...).Output()
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
+		return "", fmt.Errorf("docker %s: %w: %s", args[0], err, bytes.TrimSpace(failed.Stderr))
+	}
+	return string(out), err
+}
 
-func (noLog) Printf(string, ...any) {}
+// AwaitPrimary returns the connection string of the server at an address, once it is a primary.
+func AwaitPrimary(ctx context.Context, address string) (uri string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
+	defer cancel()
+	uri = "mongodb://" + address + "/?directConnection=true"
+	return uri, initiate(ctx, uri)
+}
 
 // initiate turns a new server into a replica set, and waits for its primary.
 func initiate(ctx context.Context, uri string) (err error) {
@@ -110,7 +125,7 @@ func initiate(ctx context.Context, uri string) (err error) {
 			SetName string
 		}
 		if err := admin.RunCommand(ctx, bson.D{{Key: "hello", Value: 1}}).Decode(&hello); err != nil {
-			return fmt.Errorf("no primary after %v: %w", startTimeout, err)
+			return fmt.Errorf("no primary after %v: %w", StartTimeout, err)
 		}
 		switch {
 		case hello.Primary && hello.SetName != "":
@@ -122,6 +137,6 @@ func initiate(ctx context.Context, uri string) (err error) {
 				return err
 			}
 		}
-		time.Sleep(pollInterval)
+		time.Sleep(50 * time.Millisecond)
 	}
 }

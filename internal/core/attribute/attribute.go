@@ -26,9 +26,12 @@ const (
 // Variable is set by the gate. Without it tests set no attributes, which would repeat their log.
 const Variable = "FENCEPOST_ATTRIBUTES"
 
+// UnderGate reports whether the gate has started the test, and reads its attributes.
+func UnderGate() bool { return os.Getenv(Variable) != "" }
+
 // Set sets an attribute of the test to the first line of the value.
 func Set(t testing.TB, key Key, value string) {
-	if os.Getenv(Variable) != "" {
+	if UnderGate() {
 		line, _, _ := strings.Cut(strings.ReplaceAll(value, "\r", ""), "\n")
 		t.Attr(string(key), line)
 	}

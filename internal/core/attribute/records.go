@@ -7,24 +7,16 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
-	"os"
 	"slices"
 	"testing"
 )
 
-// WithRecords is the value of Variable by which a gate asks for records. A released gate does not
-// know them, and would show them as the test's log.
-const WithRecords = "records"
-
 // partSize keeps a part within the line that test2json takes for an attribute.
 const partSize = 384
 
-// WantsRecords reports whether Send sends anything.
-func WantsRecords() bool { return os.Getenv(Variable) == WithRecords }
-
 // Send sets as many attributes as the JSON of a value needs.
 func Send[T any](t testing.TB, key Key, value T) {
-	if !WantsRecords() {
+	if !UnderGate() {
 		return
 	}
 	data, err := json.Marshal(value)

@@ -14,7 +14,7 @@ type recorder struct {
 func (r *recorder) Attr(_, value string) { r.values = append(r.values, value) }
 
 func TestLongValuesArriveWholeOrNotAtAll(t *testing.T) {
-	t.Setenv(Variable, WithRecords)
+	t.Setenv(Variable, "yes")
 	sent := []string{strings.Repeat("größe \n", 500), "short", strings.Repeat("cut", 500)}
 	r := &recorder{TB: t}
 	for _, value := range sent {
@@ -25,8 +25,8 @@ func TestLongValuesArriveWholeOrNotAtAll(t *testing.T) {
 	}
 }
 
-func TestAReleasedGateGetsNoRecords(t *testing.T) {
-	t.Setenv(Variable, "yes")
+func TestOnlyTheGateGetsRecords(t *testing.T) {
+	t.Setenv(Variable, "")
 	r := &recorder{TB: t}
 	Send(r, Record, "value")
 	if r.values != nil {

@@ -17,6 +17,9 @@ type Data interface {
 type Advance struct {
 	Span  time.Duration
 	Ready int
+	// Stalled names the processes of those tasks, if the clock has moved. A run of real processes
+	// names none.
+	Stalled []string `json:",omitempty"`
 }
 
 // Task is a coroutine of a process.
@@ -35,8 +38,7 @@ type Start struct {
 // End says why something ended.
 type End struct {
 	Reason string
-	// Unhandled says that a program has died of SIGTERM, for which it had no handler. It is not
-	// hashed, so that the hashes of earlier releases hold.
+	// Unhandled says that a program has died of SIGTERM, for which it had no handler.
 	Unhandled bool `json:",omitempty"`
 }
 

@@ -41,6 +41,13 @@ func AppendNumber(line []byte, key string, value int64) []byte {
 	return strconv.AppendInt(AppendKey(line, key), value, 10)
 }
 
+func AppendFlag(line []byte, key string, set bool) []byte {
+	if !set {
+		return line
+	}
+	return strconv.AppendBool(AppendKey(line, key), true)
+}
+
 func AppendKey(line []byte, key string) []byte {
 	line = append(line, ',', '"')
 	line = append(line, key...)

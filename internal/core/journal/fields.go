@@ -9,7 +9,8 @@ import (
 // The fields of each type of data, in a fixed order. Empty ones are left out.
 
 func (a *Advance) AppendFields(line []byte) []byte {
-	return AppendNumber(AppendSpan(line, "span", a.Span), "ready", int64(a.Ready))
+	line = AppendNumber(AppendSpan(line, "span", a.Span), "ready", int64(a.Ready))
+	return appendList(line, "stalled", a.Stalled)
 }
 
 func (t *Task) AppendFields(line []byte) []byte    { return AppendString(line, "name", t.Name) }
@@ -17,7 +18,9 @@ func (p *Problem) AppendFields(line []byte) []byte { return AppendString(line, "
 func (s *Start) AppendFields(line []byte) []byte {
 	return AppendSpan(AppendNumber(line, "clock", s.Clock), "slack", s.Slack)
 }
-func (e *End) AppendFields(line []byte) []byte   { return AppendString(line, "reason", e.Reason) }
+func (e *End) AppendFields(line []byte) []byte {
+	return AppendFlag(AppendString(line, "reason", e.Reason), "unhandled", e.Unhandled)
+}
 func (p *Pause) AppendFields(line []byte) []byte { return AppendSpan(line, "span", p.Span) }
 
 func (c *Command) AppendFields(line []byte) []byte {

@@ -150,9 +150,6 @@ type Journal struct {
 	// Statements adds to the commands that were relayed to a store, by task. It is not hashed
 	// either.
 	Statements map[int]Statement
-	// Stalled lists the processes that had runnable tasks when the clock advanced, by the step of
-	// that advance. It is not hashed, so that the hashes of earlier releases hold.
-	Stalled map[int][]int
 	// Citations tie the errors of checks to events. They are not hashed.
 	Citations []Citation
 	// Workload lists the choices of a generated workload. Its operations are events too.

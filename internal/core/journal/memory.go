@@ -86,7 +86,7 @@ func (j *Journal) grow() {
 // be used afterwards.
 func (j *Journal) Recycle() {
 	events, m := j.Events, j.memory()
-	j.Events, j.Stalled, j.Citations, j.Workload, j.arena = nil, nil, nil, nil, nil
+	j.Events, j.Citations, j.Workload, j.arena = nil, nil, nil, nil
 	j.Goroutines, j.Settings = Scheduling{}, nil
 	if cap(events) > maxRecycledEvents {
 		return

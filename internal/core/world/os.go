@@ -59,10 +59,6 @@ func (w *World) print(output journal.Output) {
 // Note takes no step, so that it changes no schedule.
 func (l *link) Note(text string) { l.recordNow(journal.Remarked, &journal.Remark{Text: text}) }
 
-func (l *link) Send(point, what string, deliver func(simos.Transit)) error {
-	return l.SendPacket(simos.Packet{Point: point, Text: what}, deliver)
-}
-
 // SendPacket differs from a call in that nothing waits for the packet: a stall or a partition
 // delays it, and it arrives even if the sender has given up or died.
 func (l *link) SendPacket(packet simos.Packet, deliver func(simos.Transit)) (err error) {

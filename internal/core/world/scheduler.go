@@ -180,18 +180,13 @@ func (w *World) chooseRandom(options int) int {
 }
 
 func (w *World) recordAdvance(span time.Duration) {
-	w.Record(journal.Event{Kind: journal.Advanced, Data: w.journal.Advance(journal.Advance{Span: span, Ready: len(w.ready)})})
-	if span == 0 || len(w.ready) == 0 {
-		return
-	}
-	if w.journal.Stalled == nil {
-		w.journal.Stalled = map[int][]int{}
-	}
+	advance := journal.Advance{Span: span, Ready: len(w.ready)}
 	for _, t := range w.ready {
-		if stalled := w.journal.Stalled[w.step]; !slices.Contains(stalled, t.process.index) {
-			w.journal.Stalled[w.step] = append(stalled, t.process.index)
+		if span > 0 && !slices.Contains(advance.Stalled, t.process.name) {
+			advance.Stalled = append(advance.Stalled, t.process.name)
 		}
 	}
+	w.Record(journal.Event{Kind: journal.Advanced, Data: w.journal.Advance(advance)})
 }
 
 // newPriority returns the priority of a new task. User code has a task per command, so there the

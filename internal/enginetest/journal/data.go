@@ -8,7 +8,6 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
@@ -26,16 +25,13 @@ type Engine struct {
 	LockTimeout, PollInterval time.Duration
 	HistoryRetention          time.Duration // zero means forever, here and below
 	EventRetention            time.Duration
-	LegacyWindow              time.Duration // zero means the default
+	LegacyWindow              time.Duration // zero if a worker or a stored journal does not report it
 	// KeepsUnfinished is false with ExpireUnfinished, and for a worker that does not report it.
 	KeepsUnfinished bool
 }
 
 // OpenedEngine converts an observed engine to its journal form.
 func OpenedEngine(opened observe.Engine) *Engine {
-	if opened.LegacyWindow == protocol.DefaultLegacyWindow { // as in the journals of older releases
-		opened.LegacyWindow = 0
-	}
 	return &Engine{
 		Group: opened.Group, Prefix: opened.CollectionPrefix, LockTimeout: opened.LockTimeout, PollInterval: opened.PollInterval,
 		HistoryRetention: max(0, opened.HistoryRetention), EventRetention: max(0, opened.EventRetention),

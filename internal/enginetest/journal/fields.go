@@ -30,7 +30,7 @@ func (e *Engine) AppendFields(line []byte) []byte {
 	line = corejournal.AppendSpan(line, "historyRetention", e.HistoryRetention)
 	line = corejournal.AppendSpan(line, "eventRetention", e.EventRetention)
 	line = corejournal.AppendSpan(line, "legacyWindow", e.LegacyWindow)
-	return appendFlag(line, "keepsUnfinished", e.KeepsUnfinished)
+	return corejournal.AppendFlag(line, "keepsUnfinished", e.KeepsUnfinished)
 }
 
 // AppendFields implements Data.
@@ -42,7 +42,7 @@ func (c *Closing) AppendFields(line []byte) []byte {
 		return strconv.AppendInt(line, int64(task), 10)
 	})
 	line = corejournal.AppendString(line, "error", c.Error)
-	return appendFlag(line, "abandoned", c.Abandoned)
+	return corejournal.AppendFlag(line, "abandoned", c.Abandoned)
 }
 
 func appendArray[T any](line []byte, key string, values []T, appendValue func([]byte, T) []byte) []byte {
@@ -65,17 +65,17 @@ func (s *Subscription) AppendFields(line []byte) []byte {
 	line = corejournal.AppendString(line, "topic", s.Topic)
 	line = corejournal.AppendNumber(line, "concurrency", int64(s.Concurrency))
 	line = corejournal.AppendNumber(line, "maxRetries", s.MaxRetries)
-	line = appendFlag(corejournal.AppendSpan(line, "retryDelay", s.RetryDelay), "latest", s.Latest)
-	return appendFlag(line, "firstGetsAll", s.FirstGetsAll)
+	line = corejournal.AppendFlag(corejournal.AppendSpan(line, "retryDelay", s.RetryDelay), "latest", s.Latest)
+	return corejournal.AppendFlag(line, "firstGetsAll", s.FirstGetsAll)
 }
 
 // AppendFields implements Data.
 func (p *Publication) AppendFields(line []byte) []byte {
 	line = corejournal.AppendString(line, "topic", p.Topic)
 	line = corejournal.AppendString(line, "event", p.Event)
-	line = appendFlag(line, "inTransaction", p.InTransaction)
+	line = corejournal.AppendFlag(line, "inTransaction", p.InTransaction)
 	line = corejournal.AppendString(line, "error", p.Error)
-	return appendFlag(line, "unknown", p.Unknown)
+	return corejournal.AppendFlag(line, "unknown", p.Unknown)
 }
 
 // AppendFields implements Data.
@@ -99,7 +99,7 @@ func (e *Effect) AppendFields(line []byte) []byte {
 	line = corejournal.AppendString(line, "key", e.Key)
 	line = corejournal.AppendString(line, "delivery", e.Delivery)
 	line = corejournal.AppendNumber(line, "attempt", e.Number)
-	return appendFlag(line, "row", e.Row)
+	return corejournal.AppendFlag(line, "row", e.Row)
 }
 
 // AppendFields implements Data.
@@ -129,13 +129,6 @@ func appendDocumentField(line []byte, document bson.D) []byte {
 		return line
 	}
 	return appendValue(append(line, `,"document":`...), document)
-}
-
-func appendFlag(line []byte, key string, set bool) []byte {
-	if !set {
-		return line
-	}
-	return strconv.AppendBool(corejournal.AppendKey(line, key), true)
 }
 
 // appendValue writes a BSON value in a format like canonical Extended JSON, which preserves types.

@@ -9,10 +9,10 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
-	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -68,7 +68,7 @@ func runsOf(t *testing.T, s *sweep.Sweep) (all []trials.Trial) {
 		cases := s.Cases()
 		for _, c := range cases {
 			var text strings.Builder
-			saved := reports.Replay{Workload: c.Workload, Plan: c.Plan, Seed: c.Seed}
+			saved := savedrun.File{Workload: c.Workload, Plan: c.Plan, Seed: c.Seed}
 			if err := saved.Write(&text); err != nil {
 				t.Fatal(err)
 			}

@@ -17,10 +17,11 @@ import (
 var layers = [][]string{
 	{"cmd", "examples", "tests", module},
 	{"internal/testutil"},
-	{"internal/enginetest/chaos", "internal/enginetest/museum"},
+	{"internal/chaos"},
 	{"simtest", "mongotest"},
 	{"reports"},
 	{"internal/enginetest/explore", "internal/enginetest/sweep"},
+	{"internal/enginetest/savedrun"},
 	{"properties", "internal/enginetest/mutants"},
 	{"scenarios", "internal/enginetest/calls", "internal/enginetest/regressions"},
 	{
@@ -40,8 +41,7 @@ var layers = [][]string{
 
 // upward lists the packages whose API needs a higher layer than that of their folder.
 var upward = map[string][]string{
-	"engine/idempotency/redistest":       {"internal/backend"}, // starts the simulated Redis
-	"internal/enginetest/explore/trials": {"reports"},          // reads saved runs
+	"engine/idempotency/redistest": {"internal/backend"}, // starts the simulated Redis
 }
 
 // separate lists, for a folder, the folders that it must not import, directly or not.
@@ -49,9 +49,8 @@ var separate = map[string][]string{
 	"simtest/servicetest/internal/judge":  {"internal/core/world", "internal/core/journal"},
 	"simtest/servicetest/internal/player": {"simtest/servicetest/internal/judge", "simtest/servicetest/internal/rows"},
 
-	// The core imports no wing, and the engine's simulation does not need the toolkit.
+	// The core imports no wing.
 	"internal/core": {"internal/tables", "internal/stress", "internal/enginetest", "simtest", "engine", "sim"},
-	"properties":    {"simtest", "internal/stress"},
 
 	"internal/backend/redis":          {"internal/backend/postgres"},
 	"internal/backend/postgres":       {"internal/backend/redis"},
@@ -102,6 +101,27 @@ func TestPartsOfTheArchitectureStaySeparate(t *testing.T) {
 				t.Errorf("%s depends on %s", root, folder(p))
 			}
 		})
+	}
+}
+
+// The engine's wing builds without the toolkit, and without what serves both products.
+func TestTheEnginesWingImportsNoToolkit(t *testing.T) {
+	toolkit := regexp.MustCompile(`^` + module + `/(simtest|mongotest|reports|internal/(tables|stress|chaos|core/(history|outcome|window)))\b`)
+	for _, arguments := range [][]string{
+		{"./engine/...", "./cmd/fencepost", "./sim", "./scenarios", "./properties", "./internal/enginetest/...", "./internal/protocol/..."},
+		{"-test", "./properties"}, // which the README has a newcomer run
+	} {
+		list := exec.Command("go", append([]string{"list", "-deps"}, arguments...)...)
+		list.Dir, list.Stderr = "../../..", t.Output()
+		out, err := list.Output()
+		if err != nil || len(out) == 0 {
+			t.Fatalf("go list printed %q: %v", out, err)
+		}
+		for path := range strings.FieldsSeq(string(out)) {
+			if toolkit.MatchString(path) {
+				t.Errorf("%v imports %s", arguments, path)
+			}
+		}
 	}
 }
 

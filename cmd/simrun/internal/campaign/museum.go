@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/museum"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/museum"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )

@@ -1,14 +1,11 @@
 package campaign
 
 import (
-	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 
@@ -18,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -38,27 +36,16 @@ var buildID = sync.OnceValue(func() string {
 
 // writeReplay saves a run. violation is the ID of the invariant for which it is saved, or "".
 func writeReplay(path string, run *scenarios.Run, mutant *mutants.Mutant, violation string) error {
-	saved := reports.NewReplay(run)
+	saved := savedrun.New(run)
 	saved.Build = buildID()
 	saved.Mutant = reported(mutant).Name
 	saved.Violation = violation
 	return writeFile(path, saved.Write)
 }
 
-// violationInName returns the ID that a search has put into the name of a saved run, or "". The
-// files of earlier releases have it only there.
-func violationInName(path string) string {
-	if match := savedName.FindStringSubmatch(filepath.Base(path)); match != nil {
-		return match[1]
-	}
-	return ""
-}
-
-var savedName = regexp.MustCompile(`^fencepost-(\w+)-[0-9a-f]{8}\.txt$`)
-
 // savedRun is a replay file and the result of rerunning its plan with this build.
 type savedRun struct {
-	file    *reports.Replay
+	file    *savedrun.File
 	shown   *scenarios.Run  // as it was saved
 	rerun   *scenarios.Run  // nil if this build cannot run the plan
 	differs error           // why rerun is not shown
@@ -76,10 +63,9 @@ func openRun(path string, mutant *mutants.Mutant) (_ *savedRun, err error) {
 		return nil, fmt.Errorf("%s: %w", path, textfile.Recording.Exceeded())
 	}
 	s := &savedRun{mutant: mutant}
-	if s.file, err = reports.ReadReplay(file); err != nil {
+	if s.file, err = savedrun.Read(file); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	s.file.Violation = cmp.Or(s.file.Violation, violationInName(path))
 	s.rerun, s.differs = s.runAgain()
 	if err := s.file.Verify(); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrDiffers, path, errors.Join(err, s.differs))

@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -102,7 +103,7 @@ func savedRuns(folders []string) (paths []string, err error) {
 		}
 		for _, entry := range entries {
 			path := filepath.Join(folder, entry.Name())
-			if entry.Type().IsRegular() && reports.IsReplay(path) {
+			if entry.Type().IsRegular() && savedrun.IsFile(path) {
 				paths = append(paths, path)
 			}
 		}

@@ -39,7 +39,7 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 	if err != nil {
 		return err
 	}
-	command.Env = append(command.Environ(), "FENCEPOST_KEEP=yes", attribute.Variable+"="+attribute.WithRecords)
+	command.Env = append(command.Environ(), "FENCEPOST_KEEP=yes", attribute.Variable+"=yes")
 	if suite.budget != "" {
 		command.Env = append(command.Env, "FENCEPOST_BUDGET="+suite.budget)
 	}

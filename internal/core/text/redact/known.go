@@ -28,6 +28,7 @@ func RememberCommand(command string) {
 		remember(secret)
 		return secret
 	})
+	replaceInWebURLs(command, minKnown, rememberEscaped)
 	for _, uri := range embedded.FindAllString(command, -1) {
 		rememberURI(uri)
 	}
@@ -45,6 +46,26 @@ func RememberEnvironment(environment []string) {
 		}
 		RememberCommand(value)
 	}
+}
+
+// RememberCall does the same for the host, path and query of an HTTP call that a program has made.
+// It takes only long values: a short one is more likely the program's data than its credential.
+func RememberCall(target string) {
+	replaceInTarget(target, minAPIKey, func(secret string) string {
+		if len(secret) < minAPIKey {
+			return secret
+		}
+		return rememberEscaped(secret)
+	})
+}
+
+// rememberEscaped remembers a secret as a URL has it, and in plain. It returns the secret.
+func rememberEscaped(secret string) string {
+	remember(secret)
+	if plain, err := url.QueryUnescape(secret); err == nil {
+		remember(plain)
+	}
+	return secret
 }
 
 func rememberURI(uri string) {

@@ -54,10 +54,10 @@ func Text(text string, uris ...string) string {
 	for _, uri := range uris {
 		text = strings.ReplaceAll(text, uri, URI(uri))
 	}
-	text = replaceNamed(Known(text), func(string) string { return Mask })
+	text = replaceNamed(Known(text), mask)
 	fields := strings.Split(text, betweenFields)
 	for i, field := range fields {
-		field = embedded.ReplaceAllStringFunc(field, URI)
+		field = replaceInWebURLs(embedded.ReplaceAllStringFunc(field, URI), minAPIKey, mask)
 		if strings.Contains(field, "@") {
 			field = withNetwork.ReplaceAllString(field, "${1}"+Mask+"${2}")
 		}

@@ -115,8 +115,6 @@ type Link interface {
 	// SendPacket takes a packet through an injection point. Unless the packet is lost, it calls
 	// deliver with what faults do to it. An error other than HalfOpen resets the connection.
 	SendPacket(packet Packet, deliver func(Transit)) error
-	// Send is SendPacket for a plain text. Released API reaches it.
-	Send(point, what string, deliver func(Transit)) error
 	// File takes an operation through an injection point of storage, as simdisk.Host.Visit.
 	File(op simdisk.Operation, apply func(fail bool) simdisk.Applied)
 	// FileFails is simdisk.Host.Fails. callSite is costly.
@@ -215,7 +213,7 @@ func (k *Kernel) newProcess(host, life int, link Link) *Process {
 	p, pid := &Process{kernel: k, host: host, Link: link, began: trueNow()}, firstPID+100_000*host+life
 	p.state = hooks.SimProcess{
 		Host: k.hosts[host], PID: pid, Random: rand.NewPCG(k.Seed, uint64(pid)).Uint64(),
-		Locals: map[any]any{}, System: system{p}, Died: p.died, WroteShared: p.wroteShared, TraceStarts: k.Leaks != nil,
+		Locals: map[any]any{}, System: p, Died: p.died, WroteShared: p.wroteShared, TraceStarts: k.Leaks != nil,
 		Busy: p.busy, Allocating: p.allocating, ClockFloor: &k.clockFloor,
 	}
 	p.state.LinkedRandom = ^p.state.Random

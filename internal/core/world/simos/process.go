@@ -57,15 +57,11 @@ type Process struct {
 	onKill      []*func()
 }
 
-// system is a process as the patched standard library calls it. Released API reaches Process, so
-// a method whose signature has changed since is defined here.
-type system struct{ *Process }
-
 // Current returns the process of the calling goroutine, or nil.
 func Current() *Process {
 	if Available() {
 		if state := hooks.Runtime.Current(); state != nil {
-			return state.System.(system).Process
+			return state.System.(*Process)
 		}
 	}
 	return nil

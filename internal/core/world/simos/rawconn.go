@@ -11,8 +11,7 @@ import (
 // Control calls the function of a Dialer or ListenConfig, which may be nil. It gets the resolved
 // address, since such functions often check it. An address that does not resolve never gets there.
 // inherit gives a socket the options that the function has set.
-func (s system) Control(network, address string, control func(string, string, syscall.RawConn) error) (inherit func(socket any), err error) {
-	p := s.Process
+func (p *Process) Control(network, address string, control func(string, string, syscall.RawConn) error) (inherit func(socket any), err error) {
 	unconnected := &conn{owner: p, address: new(net.TCPAddr), tcpTimers: linuxTimers}
 	inherit = func(socket any) {
 		if timers, has := socket.(interface{ inherit(tcpTimers) }); has {

@@ -124,8 +124,8 @@ func (p *Process) redirectStreams(c *syscalls.Call) {
 
 // BrokenPipe is called after each EPIPE of an os.File. It raises SIGPIPE in a subprocess, which
 // ends a Go program only for standard output or error.
-func (s system) BrokenPipe(number int) (simulated bool) {
-	p, real := s.Process, s.descriptor(number)
+func (p *Process) BrokenPipe(number int) (simulated bool) {
+	real := p.descriptor(number)
 	if p.parent == nil {
 		return false
 	}

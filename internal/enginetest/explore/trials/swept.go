@@ -5,8 +5,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
-	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -35,7 +35,7 @@ func Swept() []Trial {
 func savedTrials(cases []explore.Case) (all []Trial) {
 	for _, c := range cases {
 		var text strings.Builder
-		saved := reports.Replay{Workload: c.Workload, Plan: c.Plan, Seed: c.Seed}
+		saved := savedrun.File{Workload: c.Workload, Plan: c.Plan, Seed: c.Seed}
 		_ = saved.Write(&text) // a Builder does not fail
 		all = append(all, Trial{Saved: text.String()})
 	}
@@ -43,7 +43,7 @@ func savedTrials(cases []explore.Case) (all []Trial) {
 }
 
 func (b *Bench) saved(t Trial) (*Verdict, error) {
-	kept, err := reports.ReadReplay(strings.NewReader(t.Saved))
+	kept, err := savedrun.Read(strings.NewReader(t.Saved))
 	if err != nil {
 		return nil, err
 	}

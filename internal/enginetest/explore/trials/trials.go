@@ -17,7 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/regressions"
-	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -210,13 +210,13 @@ func (b *Bench) mutant(t Trial) (*Verdict, error) {
 }
 
 // ReadRegression reads one of the Regressions.
-func ReadRegression(name string) (*reports.Replay, error) {
+func ReadRegression(name string) (*savedrun.File, error) {
 	file, err := regressions.Files.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("%w regression %q", scenarios.ErrUnknown, name)
 	}
 	defer file.Close()
-	return reports.ReadReplay(file)
+	return savedrun.Read(file)
 }
 
 func (b *Bench) regression(t Trial) (*Verdict, error) {

@@ -1,0 +1,156 @@
+package chaos
+
+// Words a service's violations for its owner: the harm, the topic and the process come first.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// harms says what a failed check means for the service, by the check's key or its harm to the data.
+var harms = map[string]string{
+	lost:    "a write is lost",
+	doubled: "a write is doubled",
+	undone:  "work is left undone",
+	changed: "the data differs",
+
+	"I1":  "an event is never handled",
+	"I2":  "an event is queued twice",
+	"I3":  "a worker acts without its lease, so two can handle one event at once",
+	"I4":  "the result of an event changes after it has ended",
+	"I5":  "an at-most-once event is handled twice",
+	"I6":  "a retry is missing, early or doubled",
+	"I7":  "an ordered topic is handled out of order",
+	"I9":  "more handlers run at once than allowed",
+	"I10": "history is deleted too early, or never",
+	"I11": "an event is handled again after its success",
+	"I14": "the history contradicts the handler, so an event is repeated or dropped",
+	"I15": "the replies about a lease contradict each other, so an attempt may run twice",
+	"I16": "an event waits for a lease that was not released",
+
+	convergence:  "the queue leaves work undone",
+	fencing:      "the queue accepts a late write, which can overwrite a newer attempt",
+	nextAttempt:  "the queue's retry is missing or doubled",
+	attemptLimit: "the queue ignores its limit of attempts after a crash",
+
+	"closing":              "a deployment repeats or delays an event",
+	"fairness":             "a failing topic keeps a healthy one waiting",
+	"recovery in time":     "events are left undone",
+	"as in the simulation": "an event has other attempts or effects than it should",
+}
+
+// explain rewrites the violations of a service's round, and gives each the line that accepts it.
+func explain(result *reports.Result, round *player.Round, window string) {
+	if result.Failed == 0 {
+		return
+	}
+	outcomes := scenarios.Outcomes(round.Journal)
+	for i := range result.Checks {
+		check := &result.Checks[i]
+		key, subject, ofData := splitHarm(check)
+		if !ofData {
+			key = keyOf(check)
+		}
+		harm := harms[key]
+		if ofData && state.HostOf(subject) != "" {
+			harm = strings.Replace(harm, "a write", "a call", 1)
+		}
+		if !ofData && slices.ContainsFunc(outcomes, func(o scenarios.Outcome) bool { return o.Effects > 1 }) {
+			harm += ", and an effect has happened twice"
+		}
+		for k := range check.Violations {
+			v := &check.Violations[k]
+			var where []string
+			if topics := topicsOf(v, round.Journal, outcomes); len(topics) > 0 {
+				where = append(where, "topic "+strings.Join(topics, " or "))
+			}
+			if process := processOf(v, round.Journal); process != "" {
+				where = append(where, process)
+			}
+			if len(where) > 0 {
+				v.What = fmt.Sprintf("%s (%s): %s", harm, strings.Join(where, ", "), v.What)
+			} else {
+				v.What = harm + ": " + v.What
+			}
+			v.What = redact.Known(v.What)
+			v.Story = strings.TrimSpace(redact.Known(v.Story)+"\n"+acceptance(lineOf(check, window))) + "\n"
+		}
+	}
+}
+
+// addTimeline adds the trace to the last failure of a round, so that it is told once. An invariant
+// of the protocol has its page instead.
+func addTimeline(result *reports.Result, round *player.Round) {
+	for _, check := range slices.Backward(result.Checks) {
+		if isViolated(check) && (check.Statement == dataStatement || statements[keyOf(&check)] != "") {
+			check.Violations[0].Story += slices.Concat(round.Trace, round.Probe).Timeline()
+			return
+		}
+	}
+}
+
+func acceptance(line string) string { return "accept: --known " + shell.Quote(line) }
+
+// topicsOf returns the topic of a document that the violation names. Without one, it returns those
+// of the events that have had trouble, or else all of the round.
+func topicsOf(v *reports.Violation, j *journal.Journal, outcomes []scenarios.Outcome) []string {
+	all, troubled := map[string]bool{}, map[string]bool{}
+	started := map[string]bool{}
+	for _, event := range j.Events {
+		switch data := event.Data.(type) {
+		case *journal.Write:
+			if topic := document.Text(data.Document, "topic"); topic != "" && strings.Contains(v.What, data.Key) {
+				return []string{topic}
+			}
+		case *journal.Publication:
+			all[data.Topic] = true
+		case *journal.Attempt:
+			all[data.Topic] = true
+			if event.Kind == journal.HandlerStarted && started[data.Event] {
+				troubled[data.Topic] = true
+			}
+			started[data.Event] = true
+		}
+	}
+	for _, o := range outcomes {
+		all[o.Topic] = true
+		if len(o.Attempts) != 1 || o.Status != "success" {
+			troubled[o.Topic] = true
+		}
+	}
+	delete(all, "")
+	if len(troubled) > 0 {
+		all = troubled
+	}
+	return slices.Sorted(maps.Keys(all))
+}
+
+// processOf returns the process of the violation's step, or else the one that the last fault has
+// hit. It is empty if there is neither.
+func processOf(v *reports.Violation, j *journal.Journal) string {
+	own, hit := 0, 0
+	for _, event := range j.Events {
+		if event.Step == v.Step {
+			own = event.Process
+		}
+		if event.Kind == journal.FaultStruck && (v.Step == 0 || event.Step <= v.Step) {
+			hit = event.Process
+		}
+	}
+	if process := cmp.Or(own, hit); process > 0 {
+		return j.ProcessName(process)
+	}
+	return ""
+}

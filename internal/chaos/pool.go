@@ -1,0 +1,249 @@
+package chaos
+
+// Trials mostly wait for leases, so they run side by side, on benches that each have their own
+// workers and their own database.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+)
+
+// benchesPerCore limits the benches by default, and so does maxBenches.
+const benchesPerCore, maxBenches = 4, 16
+
+// benches returns how many trials may run at once. A service with a single process may not allow a
+// second one, as when it listens on a fixed port.
+func (c *Config) benches() int {
+	switch {
+	case c.Database != "":
+		return 1
+	case c.Parallel > 0:
+		return c.Parallel
+	case c.Plan.Workers == 1:
+		return 1
+	}
+	return min(benchesPerCore*runtime.GOMAXPROCS(0), maxBenches)
+}
+
+// errUnsettled ends a table whose only database has pending work, which would disturb a trial.
+var errUnsettled = fmt.Errorf("%w: the service has not recovered", player.ErrInconclusive)
+
+// pool opens benches as they are needed. After its first error it runs no more trials.
+type pool struct {
+	ctx     context.Context
+	stop    context.CancelCauseFunc
+	options player.Options
+	workers int
+	first   *player.Bench // it may be closed; what it has learned still holds
+	running chan struct{} // a token for each trial that runs
+	idle    chan *player.Bench
+	opening chan struct{} // a token for each bench that starts, which takes a whole core
+
+	warming sync.WaitGroup // see widen
+
+	// See adapt.
+	adapts bool
+	mu     sync.Mutex
+	size   int // the tokens of running that the pool does not hold itself
+	calm   int // rounds without a stall since the size has changed
+	shrunk time.Time
+}
+
+func (c *Config) openPool(ctx context.Context, options player.Options) (*pool, error) {
+	workers, size := c.Plan.Workers, c.benches()
+	first, err := player.OpenBench(ctx, options, workers, nil)
+	if err != nil {
+		return nil, err
+	}
+	p := &pool{
+		options: options, workers: workers, first: first, running: make(chan struct{}, size),
+		idle: make(chan *player.Bench, size), opening: make(chan struct{}, runtime.GOMAXPROCS(0)),
+	}
+	p.ctx, p.stop = context.WithCancelCause(ctx)
+	p.idle <- first
+	p.adapts = c.Parallel == 0
+	for p.size = size; p.adapts && p.size > samples; p.size-- {
+		p.running <- struct{}{}
+	}
+	return p, nil
+}
+
+// widen lets a foreign queue's rows begin together, on three benches for each core, and starts
+// those that are missing. Its rows wait for whole leases, and a stall spoils few of them.
+func (p *pool) widen() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.adapts && p.size < min(cap(p.running), 3*runtime.GOMAXPROCS(0)) {
+		p.size++
+		<-p.running
+	}
+	for range p.size - max(samples, len(p.idle)) {
+		p.warming.Go(func() {
+			p.running <- struct{}{}
+			defer func() { <-p.running }()
+			p.opening <- struct{}{}
+			bench, err := p.open()
+			if err != nil {
+				p.stop(err)
+				return
+			}
+			p.release(bench)
+		})
+	}
+}
+
+// try runs a trial on a free bench.
+func (p *pool) try(trial player.Trial) (*player.Round, error) { return p.tryOn(p.take, trial) }
+
+// tryAfresh runs a trial on a bench that has had no other, unless there is only one database.
+func (p *pool) tryAfresh(trial player.Trial) (*player.Round, error) {
+	if p.options.Database != "" {
+		return p.try(trial)
+	}
+	return p.tryOn(func() (*player.Bench, error) {
+		select {
+		case used := <-p.idle: // the new one takes its place
+			p.retire(used)
+		default:
+		}
+		p.opening <- struct{}{}
+		return p.open()
+	}, trial)
+}
+
+func (p *pool) tryOn(take func() (*player.Bench, error), trial player.Trial) (*player.Round, error) {
+	p.running <- struct{}{}
+	shrinks := false
+	defer func() {
+		if !shrinks {
+			<-p.running
+		}
+	}()
+	if p.ctx.Err() != nil {
+		return nil, context.Cause(p.ctx)
+	}
+	bench, round, err := p.runOn(take, trial)
+	// On an overloaded machine a publisher can time out. What it has published is unknown.
+	for try := 1; errors.Is(err, player.ErrPublisher) && p.options.Database == "" && try < rowTries; try++ {
+		bench, round, err = p.runOn(take, trial)
+	}
+	if err != nil {
+		p.stop(err)
+		return nil, context.Cause(p.ctx)
+	}
+	shrinks = p.adapt(round)
+	switch {
+	case p.options.Database != "" && !round.Settled:
+		p.stop(errUnsettled)
+		p.retire(bench)
+	case shrinks || (p.options.Database == "" && mayHavePendingWork(trial, round)):
+		p.retire(bench)
+	default:
+		p.release(bench)
+	}
+	return round, nil
+}
+
+// runOn retires the bench after an error.
+func (p *pool) runOn(take func() (*player.Bench, error), trial player.Trial) (*player.Bench, *player.Round, error) {
+	bench, err := take()
+	if err != nil {
+		return nil, nil, err
+	}
+	round, err := bench.Try(trial)
+	if err != nil {
+		p.retire(bench)
+	}
+	return bench, round, err
+}
+
+// adapt fits the number of benches to what the machine can run: a stall that can cost a lease
+// excuses checks, and lengthens every wait. The pool begins small, grows by one after each bench
+// has had a calm round, and shrinks by one after a stall. adapt reports whether the round's bench
+// is to go, in which case the pool keeps its token.
+func (p *pool) adapt(round *player.Round) (shrinks bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.adapts || round.Lasted > time.Since(p.shrunk) { // that stall is answered already
+		return false
+	}
+	if round.Slow > round.Lease/2 {
+		p.calm = 0
+		if p.size <= samples {
+			return false
+		}
+		p.size--
+		p.shrunk = time.Now()
+		return true
+	}
+	p.calm++
+	if p.calm >= p.size && p.size < cap(p.running) {
+		p.size++
+		p.calm = 0
+		<-p.running
+	}
+	return false
+}
+
+func mayHavePendingWork(trial player.Trial, round *player.Round) bool {
+	if round.Idled > 0 { // one of its workers is of no use
+		return true
+	}
+	if !round.Foreign {
+		return !round.Settled
+	}
+	return !round.Settled || !trial.IsComparable() || (trial.IsComplete != nil && !trial.IsComplete(round.Data))
+}
+
+func (p *pool) take() (*player.Bench, error) {
+	select {
+	case bench := <-p.idle:
+		return bench, nil
+	default:
+	}
+	select {
+	case bench := <-p.idle:
+		return bench, nil
+	case p.opening <- struct{}{}:
+		return p.open()
+	}
+}
+
+// open needs a token of p.opening, and returns it.
+func (p *pool) open() (*player.Bench, error) {
+	defer func() { <-p.opening }()
+	return player.OpenBench(p.ctx, p.options, p.workers, p.first.Queue())
+}
+
+// release keeps a bench for the next trial, if there is room.
+func (p *pool) release(bench *player.Bench) {
+	select {
+	case p.idle <- bench:
+	default:
+		p.retire(bench)
+	}
+}
+
+func (p *pool) retire(bench *player.Bench) {
+	if err := bench.Close(); err != nil {
+		p.options.Warn(err.Error())
+	}
+}
+
+// close needs all trials to have ended.
+func (p *pool) close() {
+	p.warming.Wait()
+	var closing sync.WaitGroup
+	for len(p.idle) > 0 {
+		bench := <-p.idle
+		closing.Go(func() { p.retire(bench) })
+	}
+	closing.Wait()
+	p.stop(nil)
+}

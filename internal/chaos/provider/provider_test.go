@@ -1,0 +1,179 @@
+package provider
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+)
+
+// process is a client that follows the variables of an endpoint.
+type process struct {
+	*http.Client
+	*Provider
+	variables  map[string]string
+	unreadable chan error
+}
+
+func newProcess(t *testing.T, routes *Routes) process {
+	t.Helper()
+	provider, err := New(routes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = provider.Close() })
+	p := process{Provider: provider, variables: map[string]string{}, unreadable: make(chan error, 1)}
+	endpoint, err := provider.Open(t.Context(), Caller{
+		Serve:      func(_ context.Context, call *Call) bool { return call.Perform().Status > 0 },
+		Unreadable: func(err error) { p.unreadable <- err },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, entry := range endpoint.Environment {
+		name, value, _ := strings.Cut(entry, "=")
+		p.variables[name] = value
+	}
+	trusted, err := os.ReadFile(p.variables["SSL_CERT_FILE"])
+	roots := x509.NewCertPool()
+	if err != nil || !roots.AppendCertsFromPEM(trusted) {
+		t.Fatal("no certificate: ", err)
+	}
+	p.Client = &http.Client{Transport: &http.Transport{
+		Proxy:           func(*http.Request) (*url.URL, error) { return url.Parse(p.variables["HTTPS_PROXY"]) },
+		TLSClientConfig: &tls.Config{RootCAs: roots},
+	}}
+	return p
+}
+
+// post returns the body of the answer. header has a name and a value, or is empty.
+func (p process) post(t *testing.T, address, body string, header ...string) string {
+	t.Helper()
+	request, err := http.NewRequest(http.MethodPost, address, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(header) > 0 {
+		request.Header.Set(header[0], header[1])
+	}
+	answer, err := p.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	text, _ := io.ReadAll(answer.Body)
+	return string(text)
+}
+
+func (p process) wantEffects(t *testing.T, want ...string) {
+	t.Helper()
+	var got []string
+	for _, effect := range p.Effects() {
+		got = append(got, effect.Source)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("want the effects %q, got %q", want, got)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestCallsWithOneIdempotencyKeyCountOnce(t *testing.T) {
+	var routes Routes
+	must(t, routes.AddKeyHeader("request-id"))
+	p := newProcess(t, &routes)
+	for range 2 {
+		p.post(t, "https://pay.example/plain", "{}")
+		p.post(t, "https://pay.example/header", "{}", "Idempotency-Key", "a")
+		p.post(t, "http://pay.example/named", "{}", "Request-Id", "a")
+		p.post(t, "https://pay.example/body", `{"idempotency_key": "a"}`)
+	}
+	p.post(t, "https://pay.example/header", "{}", "Idempotency-Key", "b")
+	p.wantEffects(t, "POST pay.example/plain", "POST pay.example/header", "POST pay.example/named", "POST pay.example/body",
+		"POST pay.example/plain", "POST pay.example/header")
+	p.Reset()
+	p.post(t, "https://pay.example/header", "{}", "Idempotency-Key", "a")
+	p.wantEffects(t, "POST pay.example/header")
+}
+
+func TestAMockAnswersAndAnAllowedHostIsNotRecorded(t *testing.T) {
+	var served atomic.Int64
+	handler := http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		served.Add(1)
+		if request.URL.Path == "/refused" {
+			w.WriteHeader(http.StatusPaymentRequired)
+		}
+		_, _ = io.Copy(w, request.Body)
+	})
+	mock, allowed := httptest.NewServer(handler), httptest.NewServer(handler)
+	defer mock.Close()
+	defer allowed.Close()
+	var routes Routes
+	must(t, routes.AddMock("pay.example="+mock.URL))
+	must(t, routes.AddMock("othre.example="+mock.URL))
+	must(t, routes.AddVariable("MAIL_URL"))
+	must(t, routes.AddMock("MAIL_URL="+mock.URL))
+	must(t, routes.Allow(allowed.Listener.Addr().String()))
+	p := newProcess(t, &routes)
+	for _, address := range []string{
+		"https://pay.example/charges", "https://pay.example/refused", p.variables["MAIL_URL"] + "/send", mock.URL + "/local", allowed.URL,
+	} {
+		if got := p.post(t, address, "echo"); got != "echo" {
+			t.Errorf("%s answers %q", address, got)
+		}
+	}
+	if got := p.post(t, "https://other.example/orders/17", "echo"); got != "{}" || served.Load() != 5 {
+		t.Errorf("another host answers %q, after %d calls of the servers", got, served.Load())
+	}
+	p.wantEffects(t, "POST pay.example/charges", "POST MAIL_URL/send", "POST localhost/local", "POST other.example/orders/*")
+	if got := routes.UnusedMocks(); !slices.Equal(got, []string{"othre.example"}) {
+		t.Errorf("the unused mocks are %q", got)
+	}
+}
+
+func TestTheSecretsOfACallsURLAreMaskedFromThenOn(t *testing.T) {
+	p := newProcess(t, &Routes{})
+	p.post(t, "https://maps.example/geocode?key=NotARealKey0123456789&token=pending", "")
+	p.post(t, "https://hooks.chat.example/T1/MadeUpTokenOfAWebhook4?key=order-17", "")
+	if got := redact.Known("NotARealKey0123456789 MadeUpTokenOfAWebhook4 pending order-17"); got != "xxxxx xxxxx pending order-17" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestAClientThatDistrustsTheAuthorityIsReported(t *testing.T) {
+	p := newProcess(t, &Routes{})
+	p.Transport.(*http.Transport).TLSClientConfig.RootCAs = x509.NewCertPool()
+	if _, err := p.Post("https://pay.example/charges", "", nil); err == nil {
+		t.Fatal("the call has succeeded")
+	}
+	if err := <-p.unreadable; !strings.Contains(err.Error(), "TLS to pay.example:443") {
+		t.Error(err)
+	}
+}
+
+func TestMalformedRoutesAreRefused(t *testing.T) {
+	var r Routes
+	for i, err := range []error{
+		r.AddVariable("A=b"), r.AddMock("pay.example"), r.AddMock("=http://a"), r.AddMock("a=ftp://b"), r.Allow(""),
+		r.Allow("http://a/b"), r.Allow("a:port"), r.AddKeyHeader("a b"),
+	} {
+		if err == nil {
+			t.Errorf("route %d is accepted", i)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package chaos
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// randomRun collects the rounds of a run with random faults.
+type randomRun struct {
+	*Report
+	out  io.Writer
+	save func(round *player.Round, record []byte) (path string, err error)
+
+	events     int
+	injected   []faults.Fault
+	hitWorker  bool
+	uncompared []string        // the service's own collections
+	vitals     []player.Vitals // after each round
+}
+
+func (r *randomRun) addRound(round *player.Round) error {
+	j := round.Journal
+	r.events += round.Events
+	r.injected = append(r.injected, round.Faults...)
+	r.hitWorker = r.hitWorker || slices.ContainsFunc(j.Events, func(e journal.Event) bool {
+		return e.Kind == journal.FaultStruck && strings.HasPrefix(j.ProcessName(e.Process), "worker-")
+	})
+	r.vitals = append(r.vitals, round.Vitals)
+	result, accepted := r.judgeRound(round, "")
+	verdict := "everything holds"
+	if len(accepted) > 0 {
+		verdict = "only known failures"
+	}
+	r.uncompared = round.Data.Unlisted
+	if result.Failed > 0 {
+		verdict = fmt.Sprint("VIOLATIONS: ", len(violationLines(result.Checks...)))
+		if path, err := r.keep(round, result); err != nil {
+			r.warn(fmt.Sprintf("could not save round %d: %v", round.Number, err))
+		} else {
+			verdict += "; " + path + " lists all, with the timeline"
+		}
+	}
+	r.Result.Add(result)
+	if round.Events+len(round.Faults)+result.Failed == 0 {
+		return nil // The time was up when the round began.
+	}
+	_, err := fmt.Fprintf(r.out, "round %d: %d events, %d faults, %.1f s%s: %s\n", round.Number,
+		round.Events, len(round.Faults), round.Lasted.Seconds(), resources(round.Vitals), verdict)
+	for _, check := range result.Checks {
+		if lines := violationLines(check); len(lines) > 0 {
+			fmt.Fprintf(r.out, "  FAIL  %s\n", lines[0]) // The file has the others.
+			printStory(r.out, check)
+		}
+	}
+	return err
+}
+
+// keep saves a failed round, since its timing cannot be replayed.
+func (r *randomRun) keep(round *player.Round, result reports.Result) (path string, err error) {
+	file := fmt.Sprintf("round-%d.html", round.Number)
+	page := reports.PageOfRecord(&scenarios.Run{Journal: round.Journal}, result)
+	r.Pages = append(r.Pages, Page{file, page})
+	for _, check := range result.Checks {
+		for i := range check.Violations {
+			check.Violations[i].Page = file
+		}
+	}
+	var record bytes.Buffer
+	violations := strings.Join(violationLines(result.Checks...), "\n")
+	fmt.Fprintf(&record, "%s\n\n%s\n\n", result.Reproduce, violations)
+	if err := reports.Timeline(&record, round.Journal); err != nil {
+		return "", err
+	}
+	fmt.Fprintf(&record, "\njournal\n%s\n", strings.Join(round.Journal.Lines(), "\n"))
+	return r.save(round, record.Bytes())
+}
+
+// resources lists what a process holds, as far as it is known.
+func resources(v player.Vitals) (text string) {
+	for _, held := range []struct {
+		count int
+		unit  string
+	}{{v.Memory, "MB"}, {v.Files, "files"}, {v.Goroutines, "goroutines"}} {
+		if held.count > 0 {
+			text += fmt.Sprintf(", %d %s", held.count, held.unit)
+		}
+	}
+	return text
+}
+
+// finish adds the checks that span all rounds.
+func (r *randomRun) finish() {
+	if len(r.uncompared) > 0 {
+		r.warn(`random faults have no reference, so only "simrun table" compares ` + strings.Join(r.uncompared, ", "))
+	}
+	steady := reports.Check{Name: "steady", Statement: "A long-lived worker leaks no resources."}
+	for _, grown := range player.Grown(r.vitals) {
+		steady.Violations = append(steady.Violations, reports.Violation{What: grown})
+		fmt.Fprintf(r.out, "  FAIL  steady: worker-1 leaks %s\n", grown)
+	}
+	r.Result.Checks = append(r.Result.Checks, steady)
+	switch {
+	case r.events == 0:
+		r.inconclusive("no event was published")
+	case !r.hitWorker:
+		r.inconclusive("no fault was injected into a worker; try a longer --duration")
+	default:
+		r.Result.Checks = append(r.Result.Checks, reports.Check{
+			Name: "put to the test", Statement: "Events were published, and a fault hit a worker.",
+		})
+	}
+	counts := map[faults.Kind]int{}
+	for _, fault := range r.injected {
+		counts[fault.Kind]++
+	}
+	var kinds []string
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		kinds = append(kinds, fmt.Sprintf("%s %d", kind, counts[kind]))
+	}
+	fmt.Fprintf(r.out, "\n%d events and %d faults: %s\n",
+		r.events, len(r.injected), strings.Join(kinds, ", "))
+}

@@ -1,0 +1,246 @@
+package chaos
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// Report is the outcome of a chaos run. A run that is inconclusive, or whose fault is out of the
+// service's reach, has the status reports.Skipped. Only the first of those fails.
+type Report struct {
+	Result reports.Result // of all rounds
+	Pages  []Page
+
+	stall time.Duration // the longest, of the machine or the database
+
+	// A scenario has one run, and the outcomes of the events that its fault has hit.
+	window   string // the row of a table
+	run      *scenarios.Run
+	outcomes []scenarios.Outcome
+
+	// A service's row has a round, whose job has that life.
+	round *player.Round
+	life  *player.Life
+	// isAbsent says that the queue has no such window. isSummary says that the report is no row.
+	isAbsent, isSummary bool
+
+	ofService   bool
+	sawHandlers bool     // of the service, in some round
+	collections []string // the service's own, which are compared
+	isForeign   bool     // the service does not follow the protocol
+	known       *Known
+	accepted    []reports.Check // the failed checks that are known
+	knownLines  []string        // that have accepted those
+	unknown     map[string]int  // the service's commands that were not recognized
+}
+
+// Page is the HTML page of a run or a round.
+type Page struct {
+	file string
+	page *reports.Page
+}
+
+// Holds is false after a violation, and for a run that was skipped.
+func (r *Report) Holds() bool { return r.Result.Status() == reports.Holds }
+
+// Write writes the result and the pages. The page of a scenario replaces the overview.
+func (r *Report) Write(dir string) error {
+	if err := reports.WriteFiles(dir, []reports.Result{r.Result}); err != nil {
+		return err
+	}
+	return WritePages(dir, r.Pages)
+}
+
+// WritePages writes pages into an existing directory.
+func WritePages(dir string, pages []Page) error {
+	for _, p := range pages {
+		var html bytes.Buffer
+		p.page.HasIndex = p.file != "index.html"
+		if err := p.page.Write(&html); err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(dir, p.file), []byte(redact.Known(html.String())), 0o666); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// PrefixPages prepares the report for a shared directory. Only a failed run keeps its pages.
+func (r *Report) PrefixPages(prefix string) {
+	if !r.Result.Fails() {
+		r.Pages = nil
+	}
+	for i := range r.Pages {
+		r.Pages[i].file = prefix + r.Pages[i].file
+	}
+	for _, check := range r.Result.Checks {
+		for i := range check.Violations {
+			if v := &check.Violations[i]; v.Page != "" {
+				v.Page = prefix + v.Page
+			} else if len(r.Pages) > 0 && r.Pages[0].file == prefix+scenarioPage {
+				v.Page = r.Pages[0].file
+			}
+		}
+	}
+}
+
+func (r *Report) warn(warning string) {
+	r.Result.Note = strings.TrimPrefix(r.Result.Note+"; "+warning, "; ")
+}
+
+const (
+	inconclusivePrefix = "inconclusive: "
+	notCheckedPrefix   = "not checked: "
+	absentPrefix       = "no such window: "
+)
+
+// inconclusive keeps the first reason why the run proves nothing. A violation still wins.
+func (r *Report) inconclusive(reason string) {
+	if !r.Result.Inconclusive {
+		r.Result.Inconclusive = true
+		r.Result.Skipped = inconclusivePrefix + strings.TrimPrefix(reason, inconclusivePrefix)
+	}
+}
+
+// requireOneChecked makes the rows inconclusive if all are out of the service's reach, since they
+// would pass without having checked anything.
+func requireOneChecked(rows ...*Report) {
+	if slices.ContainsFunc(rows, func(r *Report) bool { return r.Holds() || r.Result.Fails() }) {
+		return
+	}
+	for _, r := range rows {
+		r.inconclusive(strings.TrimPrefix(r.Result.Skipped, notCheckedPrefix))
+	}
+}
+
+// unlessInconclusive returns the error, unless it only makes the run inconclusive.
+func (r *Report) unlessInconclusive(ctx context.Context, err error) error {
+	why := whyInconclusive(ctx, err)
+	if why == "" {
+		return err
+	}
+	r.inconclusive(why)
+	return nil
+}
+
+// whyInconclusive returns "" for no error, and for one that leaves nothing to report. After Ctrl-C
+// the runs so far still count.
+func whyInconclusive(ctx context.Context, err error) string {
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return "interrupted"
+	case errors.Is(err, player.ErrInconclusive):
+		return strings.TrimPrefix(err.Error(), inconclusivePrefix)
+	}
+	return ""
+}
+
+// judge checks the invariants with the IDs, or all for nil, after the checks that the caller has
+// made.
+func (r *Report) judge(j *journal.Journal, ids []string, first ...reports.Check) reports.Result {
+	result := r.Result
+	result.Runs, result.Failed, result.Checks = 1, 0, first
+	var verdicts []properties.Verdict
+	if ids == nil || len(ids) > 0 {
+		verdicts = properties.Check(j)
+	}
+	for _, verdict := range verdicts {
+		p := verdict.Property
+		if ids != nil && !slices.Contains(ids, p.ID) {
+			continue
+		}
+		check := reports.Check{ID: p.ID, Name: p.Name, Statement: p.Statement, Notes: verdict.Notes}
+		check.Exercise = new(verdict.Exercise())
+		for _, v := range verdict.Violations {
+			check.Violations = append(check.Violations, reports.Violation{
+				What: v.What, Step: v.Step, Time: v.Time, Reproduce: result.Reproduce,
+			})
+		}
+		result.Checks = append(result.Checks, check)
+	}
+	if result.Status() == reports.Violated {
+		result.Failed = 1
+	}
+	return result
+}
+
+// recoveryCheck fails if deliveries were still pending when the run stopped waiting.
+func recoveryCheck(settled bool) reports.Check {
+	check := reports.Check{
+		Name:      "recovery in time",
+		Statement: "Every delivery completes within a minute of the last fault, or for a service, of the previous delivery.",
+	}
+	if !settled {
+		check.Violations = []reports.Violation{{
+			What: "expected recovery within a minute; saw pending deliveries or unsubscribed workers",
+		}}
+	}
+	return check
+}
+
+// violationLines has a line for each violation.
+func violationLines(checks ...reports.Check) (lines []string) {
+	for _, check := range checks {
+		for _, v := range check.Violations {
+			where := ""
+			if v.Step > 0 {
+				where = fmt.Sprintf(", at step %d (%s)", v.Step, journal.Clock(v.Time))
+			}
+			lines = append(lines, check.Label()+where+": "+v.What)
+		}
+	}
+	return lines
+}
+
+func (r *Report) conclude(out io.Writer) error {
+	r.printRemarks(out, r.Result)
+	_, err := fmt.Fprintf(out, "%s.\nThe faults repeat, their timing does not. Again: %s\n",
+		r.verdict(), r.Result.Reproduce)
+	return err
+}
+
+// printRemarks says what limits the verdict on the results.
+func (r *Report) printRemarks(out io.Writer, results ...reports.Result) {
+	if r.stall > 0 {
+		fmt.Fprintf(out, "The machine or the database stalled for up to %v. "+
+			"Timing checks are relaxed around a stall.\n", r.stall.Round(time.Millisecond))
+	}
+	if r.Result.Note != "" {
+		fmt.Fprintf(out, "Warning: %s.\n", r.Result.Note)
+	}
+	if r.ofService && !r.sawHandlers && !r.isForeign {
+		fmt.Fprintf(out, "Handlers were not judged: %s.\n", invisibleHandlers)
+	}
+	if unchecked := reports.Unchecked(results...); unchecked != "" {
+		fmt.Fprintln(out, unchecked)
+	}
+}
+
+func (r *Report) verdict() string {
+	switch r.Result.Status() {
+	case reports.Violated:
+		return "IT DOES NOT HOLD: see the lines with FAIL"
+	case reports.Skipped:
+		return "INCONCLUSIVE: " + strings.TrimPrefix(r.Result.Skipped, inconclusivePrefix)
+	}
+	if len(r.accepted) > 0 {
+		return "IT HOLDS, apart from its known failures"
+	}
+	return "IT HOLDS: no check has failed"
+}

@@ -1,0 +1,222 @@
+// Package chaos runs a chaos test for "simrun chaos" or the gate: it starts the database, has
+// package player inject faults, and turns the journals into a verdict.
+package chaos
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// Config describes a chaos run.
+type Config struct {
+	Scenario *scenarios.Scenario // nil for random faults
+	Variant  scenarios.Variant
+	Plan     player.Plan
+	Service  player.Service // without Workers, the built-in worker runs
+	StepDown bool           // see player.Options
+	Database string         // empty for a temporary one
+	MongoDB  string         // see CheckMongoDB
+	Mutant   string         // enabled in the built-in worker
+	Save     string         // the directory for the records of failed rounds
+	Known    Known
+	Parallel int    // how many trials run at once; zero for the default
+	Again    string // the command that repeats the run; Run redacts it
+	// Progress, if set, gets the line of each finished run or round, in place of the output.
+	Progress io.Writer
+}
+
+// open starts the database, and returns the options of a run on it. The executable must be simrun:
+// its commands "work" and "model" are the child processes.
+func (c *Config) open(ctx context.Context) (options player.Options, db database, err error) {
+	simrun, err := os.Executable()
+	if err != nil {
+		return options, db, err
+	}
+	db, err = openDatabase(ctx, c.MongoDB, simrun)
+	if err != nil {
+		return options, db, err
+	}
+	if len(c.Service.Workers) > 0 {
+		redact.RememberEnvironment(os.Environ())
+		for _, command := range append([]string{c.Service.Publisher, c.Service.Load}, c.Service.Workers...) {
+			redact.RememberCommand(command)
+		}
+	}
+	c.Again = redact.Known(strings.ReplaceAll(c.Again, db.uri, redact.URI(db.uri)))
+	options = player.Options{URI: db.uri, Database: c.Database, StepDown: c.StepDown, Self: []string{simrun, "work"}, Primary: db.primary}
+	if c.Mutant != "" {
+		options.Self = append(options.Self, c.Mutant)
+	}
+	if len(c.Service.Workers) > 0 {
+		options.Service = &c.Service
+	}
+	return options, db, nil
+}
+
+func (c *Config) newReport() *Report {
+	return &Report{
+		Result:    reports.Result{Kind: "chaos", Name: c.name(), Checks: []reports.Check{}, Reproduce: c.Again},
+		ofService: len(c.Service.Workers) > 0,
+		known:     &c.Known,
+	}
+}
+
+// Run writes progress and the verdict to out.
+func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
+	out = masked{out}
+	options, db, err := c.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	report := c.newReport()
+	var warnings warnings
+	options.Warn = warnings.add
+	c.introduce(out, db.description)
+	err = c.inject(ctx, options, out, report)
+	if err := db.close(); err != nil {
+		report.warn("could not stop the database: " + err.Error())
+	}
+	warnings.moveTo(report)
+	report.countUnknown()
+	if note := report.knownNote(); note != "" {
+		report.warn(note)
+	}
+	if err := report.unlessInconclusive(ctx, err); err != nil {
+		if report.Result.Note != "" {
+			err = fmt.Errorf("%w\nWarning: %s", err, report.Result.Note)
+		}
+		return nil, err
+	}
+	return report, report.conclude(out)
+}
+
+// masked hides the service's secrets, which a journal may have in any document.
+type masked struct{ io.Writer }
+
+func (m masked) Write(text []byte) (int, error) {
+	_, err := io.WriteString(m.Writer, redact.Known(string(text)))
+	return len(text), err
+}
+
+// warnings collects those of runs that go on side by side.
+type warnings struct {
+	mu  sync.Mutex
+	all []string
+}
+
+func (w *warnings) add(warning string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !slices.Contains(w.all, warning) {
+		w.all = append(w.all, warning)
+	}
+}
+
+// moveTo needs all runs to have ended.
+func (w *warnings) moveTo(r *Report) {
+	for _, warning := range w.all {
+		r.warn(warning)
+	}
+}
+
+func (c *Config) name() string {
+	switch {
+	case c.Scenario == nil:
+		return "drawn faults" // released in results.json
+	case len(c.Service.Workers) > 0:
+		return c.Scenario.Name
+	}
+	return c.Scenario.Name + " " + c.Variant.String()
+}
+
+func (c *Config) introduce(out io.Writer, database string) {
+	switch s := c.Scenario; {
+	case s == nil:
+		fmt.Fprintf(out, "%d workers and a publisher, real processes on %s, for %v. Random seed: %d.\n\n",
+			c.Plan.Workers, database, c.Plan.Duration, c.Plan.Seed)
+	case len(c.Service.Workers) > 0:
+		fmt.Fprintf(out, "%s: %s\n%d processes of your service on %s\n\n",
+			s.Name, s.Title, c.Plan.Workers, database)
+	default:
+		fmt.Fprintf(out, "%s: %s\n%s, real processes on %s\n\n%s\n\n",
+			s.Name, s.Title, c.Variant, database, wrap(s.Story, 100))
+		fmt.Fprintf(out, "All times are %d times shorter than in the simulation: "+
+			"a lease lasts 2 s, not 30.\n\n", player.Faster)
+	}
+}
+
+func (c *Config) inject(ctx context.Context, options player.Options, out io.Writer, r *Report) error {
+	switch {
+	case c.Scenario == nil:
+		options.Say = out
+		random := &randomRun{Report: r, out: masked{cmp.Or(c.Progress, out)}, save: c.saveRound}
+		if err := player.Storm(ctx, options, c.Plan, random.addRound); err != nil {
+			return err
+		}
+		random.finish()
+		return nil
+	case options.Service != nil:
+		return c.tryScenario(ctx, options, out, r)
+	}
+	result, err := player.Scenario(ctx, options, c.Scenario, c.Variant)
+	if err != nil {
+		return err
+	}
+	r.judgeScenario(result)
+	return r.printRun(out, c.Scenario)
+}
+
+// tryScenario waits longer for its fault than a table does: a handler that the run cannot fail may
+// fail by itself.
+func (c *Config) tryScenario(ctx context.Context, options player.Options, out io.Writer, r *Report) error {
+	trial, err := player.Row(c.Scenario.Name)
+	if err != nil {
+		return err
+	}
+	service, err := c.openService(ctx, options, io.Discard)
+	if err != nil {
+		return err
+	}
+	defer service.close()
+	if service.queue != nil {
+		return fmt.Errorf(`the scenarios are those of the protocol, which your service does not follow: %s; use "simrun table --worker"`,
+			service.queue.Foreign)
+	}
+	trial = rowNamed(service.life.ProtocolRows(), trial.Name)
+	trial.Patience = c.Plan.Duration
+	round, checks, err := service.try(trial)
+	if err != nil {
+		return err
+	}
+	r.collections = service.collections
+	r.life = service.life
+	r.judgeRow(trial, round, checks)
+	if why := service.uncompared(); why != "" && c.Service.Load == "" {
+		r.inconclusive(why)
+	} else if why != "" {
+		r.warn(why)
+	}
+	requireOneChecked(r)
+	return r.printRun(out, c.Scenario)
+}
+
+func (c *Config) saveRound(round *player.Round, record []byte) (path string, err error) {
+	if err := os.MkdirAll(c.Save, 0o777); err != nil {
+		return "", fmt.Errorf("--save: %w", err)
+	}
+	path = filepath.Join(c.Save, fmt.Sprintf("chaos-seed-%d-round-%d-%s.txt",
+		c.Plan.Seed, round.Number, round.Journal.Hash()[:8]))
+	return path, os.WriteFile(path, []byte(redact.Known(string(record))), 0o666)
+}

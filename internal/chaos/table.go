@@ -1,0 +1,206 @@
+package chaos
+
+// The crash table on real processes: of the built-in worker, or of a user's service.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// Table describes a crash table. Of its Config, Scenario and Save are unused, and of the Plan all
+// but Workers.
+type Table struct {
+	Config
+	// SingleFaults adds each fault at each command of a service.
+	SingleFaults bool
+	// Only selects the rows and single faults whose names begin with it.
+	Only string
+}
+
+// TableReport is the outcome of a table.
+type TableReport struct {
+	// Tables has that of the rows, and then that of the single faults. Either may be missing.
+	Tables []crashtable.Table
+	// Reports has one for each row of both, and one for all single faults. Those for what no row
+	// has checked come last.
+	Reports []*Report
+
+	guarantees []string // a line for each
+	scope      []string // see service.scope
+}
+
+// Holds is false after a violation, and if a row is inconclusive.
+func (t *TableReport) Holds() bool {
+	return !slices.ContainsFunc(t.Reports, func(r *Report) bool { return r.Result.Fails() })
+}
+
+// Files returns the results, of which the first has the tables, and the pages of the failed runs.
+// Call it once: it puts the prefix before the name of each page.
+func (t *TableReport) Files(prefix string) (results []reports.Result, pages []Page) {
+	for i, r := range t.Reports {
+		r.PrefixPages(fmt.Sprintf("%s%d-", prefix, i+1))
+		results = append(results, r.rowResult())
+		pages = append(pages, r.Pages...)
+	}
+	for _, table := range t.Tables {
+		results[0].CrashTables = append(results[0].CrashTables, reports.TestTable{Test: "the " + table.Title, Table: table})
+	}
+	notes := slices.DeleteFunc(slices.Concat(t.guarantees, t.scope, []string{results[0].Note}), func(note string) bool { return note == "" })
+	results[0].Note = strings.Join(notes, "; ")
+	return results, pages
+}
+
+// rowResult returns the result of a table's report. A row whose only failures are known has not
+// passed, so it counts as skipped.
+func (r *Report) rowResult() reports.Result {
+	result := r.Result
+	result.IsRow = true
+	result.IsExcused = r.isAbsent
+	note := r.knownNote()
+	switch {
+	case note == "":
+	case result.Status() == reports.Holds:
+		result.Skipped = note
+		result.IsExcused = true
+	default:
+		result.Note = strings.TrimPrefix(result.Note+"; "+note, "; ")
+	}
+	return result
+}
+
+// rowTries is how often a row runs while a stall of the machine makes it inconclusive.
+const rowTries = 3
+
+// Run writes progress, the tables and the verdict to out. After Ctrl-C, it reports the runs so far.
+func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
+	out = masked{out}
+	rows := t.selected(player.Rows())
+	if len(rows) == 0 && len(t.Service.Workers) == 0 {
+		return nil, fmt.Errorf("--only %q: no row begins with it", t.Only)
+	}
+	progress := masked{cmp.Or(t.Progress, out)}
+	if len(t.Service.Workers) > 0 {
+		fmt.Fprintln(progress, "starting MongoDB and the workers")
+	}
+	options, db, err := t.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var warnings warnings
+	options.Warn = warnings.add
+	result := &TableReport{}
+	if options.Service == nil {
+		fmt.Fprintf(out, "%s, real processes on %s\n\n", t.Variant, db.description)
+		result.Reports, err = t.runBuiltIn(ctx, options, rows)
+		if err == nil {
+			result.addRows("engine on real processes", nil)
+		}
+	} else {
+		fmt.Fprintf(out, "%d processes of your service on %s\n", t.Plan.Workers, db.description)
+		err = t.runService(ctx, options, progress, result)
+	}
+	if err := db.close(); err != nil {
+		options.Warn("could not stop the database: " + err.Error())
+	}
+	if err != nil {
+		return nil, err
+	}
+	if unmatched := t.Known.unmatched(); len(unmatched) > 0 && t.Only == "" && ctx.Err() == nil {
+		options.Warn("these known failures have not occurred: " + strings.Join(unmatched, ", "))
+	}
+	warnings.moveTo(result.Reports[0])
+	return result, result.print(out)
+}
+
+// addRows adds the table of the reports so far, which are those of the rows.
+func (t *TableReport) addRows(title string, collections []string) {
+	table := crashtable.Table{Title: title, Key: tableKey}
+	if len(t.Reports) > 0 && t.Reports[0].isForeign {
+		table.Key = foreignKey
+	}
+	for _, r := range t.Reports {
+		collections = withHarmed(slices.Clip(collections), slices.Concat(r.Result.Checks, r.accepted))
+	}
+	if len(collections) > 0 {
+		table.Key += "\n" + collectionsKey
+	}
+	for _, r := range t.Reports {
+		table.Cells = append(table.Cells, r.cells(collections)...)
+	}
+	if len(table.Cells) > 0 {
+		t.Tables = append(t.Tables, table)
+	}
+}
+
+func (t *Table) selects(trial player.Trial) bool { return strings.HasPrefix(trial.Name, t.Only) }
+
+func (t *Table) selected(trials []player.Trial) []player.Trial {
+	return slices.DeleteFunc(trials, func(trial player.Trial) bool { return !t.selects(trial) })
+}
+
+// rowReport returns an empty report for a row.
+func (t *Table) rowReport(name string) *Report {
+	config := t.Config
+	config.Scenario = &scenarios.Scenario{Name: name}
+	config.Again = t.only(name)
+	report := config.newReport()
+	report.known = &t.Known
+	report.window = name
+	return report
+}
+
+// only returns the command that repeats one trial.
+func (t *Table) only(name string) string { return t.Again + " --only " + shell.Quote(name) }
+
+// runBuiltIn runs the rows side by side, since they mostly wait for leases to expire.
+func (t *Table) runBuiltIn(ctx context.Context, options player.Options, rows []player.Trial) ([]*Report, error) {
+	done := make([]*Report, len(rows))
+	var parallel errgroup.Group
+	parallel.SetLimit(2)
+	for i, row := range rows {
+		parallel.Go(func() (err error) {
+			for range rowTries {
+				done[i], err = t.runScenario(ctx, options, row.Name)
+				if err != nil || !done[i].isSpoiled() {
+					break
+				}
+			}
+			return err
+		})
+	}
+	return done, parallel.Wait()
+}
+
+func (t *Table) runScenario(ctx context.Context, options player.Options, name string) (*Report, error) {
+	scenario, err := scenarios.Lookup(name)
+	if err != nil {
+		return nil, err
+	}
+	report := t.rowReport(name)
+	result, err := player.Scenario(ctx, options, scenario, t.Variant)
+	if err != nil {
+		return report, report.unlessInconclusive(ctx, err)
+	}
+	report.judgeScenario(result)
+	return report, nil
+}
+
+// isSpoiled reports whether a run was skipped, perhaps only because the machine stalled.
+func (r *Report) isSpoiled() bool {
+	if r.isForeign {
+		return r.Result.Status() == reports.Skipped && r.Result.Inconclusive
+	}
+	return r.Result.Status() == reports.Skipped && r.stall > 0
+}
