@@ -358,8 +358,8 @@ func (x *Execution) finish() {
 // adapter may run its function without a claim. If so it increments Stats.Unguarded. An unreadable
 // record, a guard that is shut down and a done ctx are not outages.
 func (g *Guard) MayRunUnguarded(ctx context.Context, err error) (allowed bool) {
-	var version *VersionError
-	if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrClosed) || errors.As(err, &version) || ctx.Err() != nil {
+	_, unreadable := errors.AsType[*VersionError](err)
+	if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrClosed) || unreadable || ctx.Err() != nil {
 		return false
 	}
 	g.host.Enter(func() {

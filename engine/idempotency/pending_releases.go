@@ -36,8 +36,7 @@ const (
 // out, their releases must not crowd out new claims.
 func (x *Execution) queueRelease(at time.Duration) {
 	g := x.guard
-	var versionErr *VersionError
-	if errors.As(x.err, &versionErr) {
+	if _, ok := errors.AsType[*VersionError](x.err); ok {
 		return
 	}
 	d := pendingRelease{execution: x, queuedAt: g.host.Monotonic(), next: at, pause: firstReleaseBackoff}

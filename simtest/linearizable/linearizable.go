@@ -85,12 +85,13 @@ func (h *History[Input, Output]) Do(p *simtest.Process, input Input, call func()
 	h.record(func(now int64) { o.called, h.operations = now, append(h.operations, o) })
 	output, err := call()
 	outcome := "has an unknown outcome"
+	_, hasNoEffect := errors.AsType[noEffect](err)
 	switch {
 	case err == nil:
 		h.record(func(now int64) { o.returned, o.output = now, output })
 		h.completed.Happened()
 		outcome = fmt.Sprintf("→ %v", output)
-	case errors.As(err, new(noEffect)):
+	case hasNoEffect:
 		h.record(func(int64) { o.hadNoEffect = true })
 		outcome = "has no effect"
 	}

@@ -167,10 +167,10 @@ func (t *pgxTx) Commit(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	var pgErr *pgconn.PgError
+	pgErr, answered := errors.AsType[*pgconn.PgError](err)
 	// SQLSTATE classes 08 (connection exception) and 57 (operator intervention).
-	broken := errors.As(err, &pgErr) && (strings.HasPrefix(pgErr.Code, "08") || strings.HasPrefix(pgErr.Code, "57"))
-	if (pgErr != nil && !broken) || errors.Is(err, pgx.ErrTxCommitRollback) || errors.Is(err, pgx.ErrTxClosed) {
+	broken := answered && (strings.HasPrefix(pgErr.Code, "08") || strings.HasPrefix(pgErr.Code, "57"))
+	if (answered && !broken) || errors.Is(err, pgx.ErrTxCommitRollback) || errors.Is(err, pgx.ErrTxClosed) {
 		return serverError(err)
 	}
 	return fmt.Errorf("%w: %w", pgport.ErrUnknownOutcome, err)
@@ -191,8 +191,7 @@ func (t *pgxTx) Rollback(ctx context.Context) error {
 
 // serverError converts a *pgconn.PgError to a *pgport.Error.
 func serverError(err error) error {
-	var pgErr *pgconn.PgError
-	if errors.As(err, &pgErr) && !pgport.HasCode(err, pgErr.Code) {
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && !pgport.HasCode(err, pgErr.Code) {
 		return &pgport.Error{Code: pgErr.Code, Message: pgErr.Message, Cause: err}
 	}
 	return err

@@ -324,8 +324,7 @@ func statusOf(err error) error {
 			continue
 		}
 		response := status.New(known.code, known.err.Error())
-		var inFlight *idempotency.InFlightError
-		if errors.As(err, &inFlight) {
+		if inFlight, ok := errors.AsType[*idempotency.InFlightError](err); ok {
 			detailed, detailErr := response.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(inFlight.RetryAfter)})
 			if detailErr == nil {
 				response = detailed

@@ -64,9 +64,9 @@ func writeProblem(w http.ResponseWriter, err error) {
 	header := w.Header()
 	header.Set("Content-Type", "application/problem+json")
 	header.Set("Cache-Control", "no-store")
-	var inFlight *idempotency.InFlightError
+	inFlight, isInFlight := errors.AsType[*idempotency.InFlightError](err)
 	switch {
-	case errors.As(err, &inFlight):
+	case isInFlight:
 		header.Set("Retry-After", seconds(inFlight.RetryAfter))
 	case known.status == http.StatusServiceUnavailable:
 		header.Set("Retry-After", retryUnavailable)

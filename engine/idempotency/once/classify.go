@@ -113,8 +113,11 @@ func (c *classifier) Classify(err error) idempotency.Class {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return idempotency.Transport
 	}
-	var coded interface{ GRPCStatus() *status.Status }
-	if !errors.As(err, &coded) {
+	coded, ok := errors.AsType[interface {
+		error
+		GRPCStatus() *status.Status
+	}](err)
+	if !ok {
 		return c.uncoded
 	}
 	code := coded.GRPCStatus().Code()

@@ -83,8 +83,7 @@ func Webhook(ctx context.Context, g *idempotency.Guard, d Delivery, function fun
 		}
 	}
 	outcome, err := run(ctx, g, idempotency.Op{Key: d.Key(), Detached: true, Retained: true}, function)
-	var rejected *ReplayedRejection
-	if d.AcknowledgeRejections && errors.As(err, &rejected) && outcome.Replayed {
+	if _, rejected := errors.AsType[*ReplayedRejection](err); d.AcknowledgeRejections && rejected && outcome.Replayed {
 		err = nil
 	}
 	return outcome, err

@@ -70,8 +70,9 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 			tested.add(event)
 		}
 	}
-	exitErr := (*exec.ExitError)(nil)
-	if err := errors.Join(lines.Err(), command.Wait()); err != nil && !errors.As(err, &exitErr) {
+	err = errors.Join(lines.Err(), command.Wait())
+	exitErr, exited := errors.AsType[*exec.ExitError](err)
+	if err != nil && !exited {
 		return err
 	}
 	if exitErr != nil && !slices.ContainsFunc(tested.results, func(r reports.Result) bool { return r.Status() == reports.Violated }) {

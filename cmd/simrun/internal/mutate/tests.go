@@ -246,13 +246,13 @@ func (t *tests) run(ctx context.Context, mutant string, group []*test, timeout t
 	run := group[0].command(limited, mutant, "-test.failfast", "-test.run=^("+strings.Join(names, "|")+")$")
 	run.WaitDelay = time.Second // for children that keep its output open
 	output, err := run.CombinedOutput()
-	ended := (*exec.ExitError)(nil)
+	_, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case ctx.Err() != nil:
 		return "", "", context.Cause(ctx)
 	case limited.Err() != nil:
 		return "the tests do not end", "a limit of time", nil
-	case errors.As(err, &ended):
+	case exited:
 		if match := failed.FindSubmatch(output); match != nil {
 			if offersUpdate.Match(output) {
 				return goldenDiffers, string(match[1]), nil

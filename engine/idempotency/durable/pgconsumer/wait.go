@@ -33,11 +33,11 @@ func (c *Consumer) consumeWaiting(ctx context.Context, e Event, function func(ct
 // isTransient reports whether the claim may succeed later: another transaction holds the event, or
 // the server is unavailable.
 func isTransient(err error) bool {
-	var serverErr *pgport.Error
+	serverErr, answered := errors.AsType[*pgport.Error](err)
 	switch {
 	case err == nil, errors.Is(err, idempotency.ErrConfiguration), errors.Is(err, ErrTooOld):
 		return false
-	case errors.Is(err, idempotency.ErrInFlight), errors.Is(err, ErrRetry), !errors.As(err, &serverErr):
+	case errors.Is(err, idempotency.ErrInFlight), errors.Is(err, ErrRetry), !answered:
 		return true
 	}
 	switch serverErr.Code { // PostgreSQL's manual, appendix A

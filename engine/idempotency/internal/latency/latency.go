@@ -35,9 +35,9 @@ func (e *Estimator) Observe(d time.Duration) {
 // CapRetryAfter lowers an InFlightError's RetryAfter to the average call duration, so that the
 // client need not wait out the whole lease. It returns other errors unchanged.
 func (e *Estimator) CapRetryAfter(err error) error {
-	var inFlight *idempotency.InFlightError
+	inFlight, ok := errors.AsType[*idempotency.InFlightError](err)
 	mean := time.Duration(e.mean.Load())
-	if mean == 0 || !errors.As(err, &inFlight) || inFlight.RetryAfter <= mean {
+	if mean == 0 || !ok || inFlight.RetryAfter <= mean {
 		return err
 	}
 	return &idempotency.InFlightError{RetryAfter: mean}

@@ -309,8 +309,7 @@ func (s *Server) checkRole(writes, secondaryOK bool) error {
 
 // transient labels err TransientTransactionError, which lets the client retry the transaction.
 func transient(err error) error {
-	var serverErr *store.Error
-	if errors.As(err, &serverErr) && !serverErr.HasLabel(labelTransient) {
+	if serverErr, ok := errors.AsType[*store.Error](err); ok && !serverErr.HasLabel(labelTransient) {
 		serverErr.Labels = append(serverErr.Labels, labelTransient)
 	}
 	return err

@@ -54,8 +54,8 @@ func (s *Server) executePart(part Part, database string, request *Request) (Outc
 // key error if the filter has only equalities, on exactly the fields of the unique index. Source:
 // src/mongo/db/ops/write_ops_exec.cpp, shouldRetryDuplicateKeyException.
 func (s *Server) shouldRetryUpsert(request *Request, err error) bool {
-	var duplicate *store.Error
-	if !errors.As(err, &duplicate) || duplicate.Code != mongoerr.DuplicateKey || !request.Upsert || request.Multi {
+	duplicate, ok := errors.AsType[*store.Error](err)
+	if !ok || duplicate.Code != mongoerr.DuplicateKey || !request.Upsert || request.Multi {
 		return false
 	}
 	q, err := s.compile(request)

@@ -72,8 +72,8 @@ func notImplemented(format string, args ...any) *store.Error {
 }
 
 func asServerError(err error) *store.Error {
-	var serverErr *store.Error
-	if !errors.As(err, &serverErr) {
+	serverErr, ok := errors.AsType[*store.Error](err)
+	if !ok {
 		serverErr = refuse(codeInternalError, "%v", err)
 	}
 	return serverErr

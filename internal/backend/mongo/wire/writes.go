@@ -88,8 +88,9 @@ var commandErrorCodes = []int32{
 // asStatementError reports whether err belongs under writeErrors rather than failing the command.
 // Labelled errors, state changes and errors that end a transaction fail the command.
 func asStatementError(err error) (serverErr *store.Error, single bool) {
-	var commandErr *commandError
-	if errors.As(err, &commandErr) || !errors.As(err, &serverErr) || len(serverErr.Labels) > 0 {
+	_, failsCommand := errors.AsType[*commandError](err)
+	serverErr, ok := errors.AsType[*store.Error](err)
+	if failsCommand || !ok || len(serverErr.Labels) > 0 {
 		return nil, false
 	}
 	if slices.Contains(stateChangeCodes, serverErr.Code) || slices.Contains(commandErrorCodes, serverErr.Code) {

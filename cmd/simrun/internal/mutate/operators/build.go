@@ -25,8 +25,8 @@ func (s *Source) Build(ctx context.Context, target rewrite.Target) error {
 			mutations = append(mutations, m.Mutation)
 		}
 		err := rewrite.Build(ctx, target, mutations)
-		var problems rewrite.Problems
-		if !errors.As(err, &problems) {
+		problems, ok := errors.AsType[rewrite.Problems](err)
+		if !ok {
 			return err
 		}
 		broken := map[string]bool{}
