@@ -11,9 +11,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/engine/store/storetest"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/storetest"
 	"github.com/fencepost-sim/fencepost/internal/testutil/realmongo"
 )
 

@@ -29,7 +29,7 @@ var layers = [][]string{
 		"internal/enginetest/mongodriver", "internal/enginetest/pgsim", "internal/enginetest/redissim",
 	},
 	{"internal/backend"},
-	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/calltimeout", "internal/enginetest/samplecodec"},
+	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/calltimeout", "internal/enginetest/samplecodec", "internal/enginetest/storetest"},
 	{"internal/tables", "internal/stress"},
 	{"internal/core/runner", "internal/core/diagnose", "internal/core/watchdog"},
 	{"internal/core/timeline", "internal/core/finding", "internal/core/history", "internal/core/outcome", "internal/core/window", "internal/core/diskstate", "internal/core/shipped"},

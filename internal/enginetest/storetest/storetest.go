@@ -1,5 +1,4 @@
 // Package storetest tests that a [store.Store] has the MongoDB behavior that the engine relies on.
-// It is the engine's own; users want [github.com/fencepost-sim/fencepost/mongotest].
 //
 // The same suite runs against the model of internal/backend/mongo/mongosim, against the model
 // behind a wire server and the real driver, and against a real MongoDB. A test that MongoDB fails

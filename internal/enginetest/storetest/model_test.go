@@ -10,8 +10,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/engine/store/storetest"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/storetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
