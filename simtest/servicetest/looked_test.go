@@ -138,7 +138,8 @@ func TestLastAnswerAfterAFaultIsCompared(t *testing.T) {
 	mustContain(t, found[0].Story(), "- answer.body.cents: 4999", "+ answer.body.cents: 0")
 	wantFindings(t, failedCalls, knowing(found, quoting(`{"cents": 0, "new": %d}`)))
 	wantPass(t, failedCalls, quoting(""), "")
-	wantPass(t, failedCalls, quoting(`{"cents": 0, "new": %d, "warning": "no price yet"}`), "")
+	wantPass(t, failedCalls, quoting(`{"cents": 0, "new": %d, "warning": "no price yet"}`), "POST /quote.body.cents")
+	wantPass(t, failedCalls, quoting(`{"cents": 4999, "new": %d, "warning": "the price is old"}`), "")
 
 	// A random value is not the same in the references, even if it looks like a word in this run.
 	wantPass(t, failedCalls, flowing{flow: posting("/quote"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
@@ -163,9 +164,20 @@ func TestAnswerIsComparedAlthoughPartOfAWordLooksLikeAnExemptName(t *testing.T) 
 	for _, field := range []string{"settled_cents", "entries", "spending"} {
 		wantFindings(t, failedCalls, answering(field), "POST /quote is answered with another body."+field)
 	}
-	for _, field := range []string{"cacheTTL", "max_retries", "mailsSent"} {
-		wantPass(t, failedCalls, answering(field), "")
+	wantPass(t, failedCalls, answering("mailsSent"), "")
+	for _, field := range []string{"cacheTTL", "max_retries", "duration"} {
+		wantPass(t, failedCalls, answering(field), "POST /quote.body."+field)
 	}
+	wantPass(t, failedCalls, ignoring(answering("duration"), "*.duration"), "")
+}
+
+func TestAnswerThatDiffersBetweenTheReferencesIsNamed(t *testing.T) {
+	open := flowing{flow: posting("/quote"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+		tip := strings.Repeat("buy now ", 1+int(rand.Text()[0]))
+		return fmt.Sprintf(`{"tip": %q, "duration": 60}`, tip), db.SAdd(ctx, "quotes", "ada").Err()
+	}}.open
+	wantPass(t, failedCalls, open, "POST /quote.body.tip")
+	wantPass(t, failedCalls, ignoring(open, "POST /quote.body.tip"), "")
 }
 
 func TestTimeThatIsLeftMayDifferInAnAnswer(t *testing.T) {
@@ -176,7 +188,7 @@ func TestTimeThatIsLeftMayDifferInAnAnswer(t *testing.T) {
 			}
 			left, err := db.PTTL(ctx, "seat").Result()
 			return fmt.Sprintf(`{%q: %d}`, field, left/time.Second), err
-		}}.open, "")
+		}}.open, "POST /hold.body."+field)
 	}
 }
 

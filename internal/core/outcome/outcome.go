@@ -57,6 +57,10 @@ type Difference struct {
 	IsOfHang bool `json:",omitempty"`
 }
 
+// Uncompared is Difference.Tolerated for a value that may be right or wrong. The test then passes
+// only in part, unless the user has ignored the difference's Source.
+const Uncompared = "a fault or a delay may be a good reason for its other value"
+
 // Record is one that differs.
 type Record struct {
 	Noun state.Kind

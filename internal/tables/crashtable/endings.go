@@ -147,9 +147,10 @@ func (t *Table) linesOf(verb string, selects func(Ending) bool) (lines []string)
 	return lines
 }
 
-// listTolerated names the differences that pass although no line approves them.
-func (t *Table) listTolerated(verdicts []Verdict) {
-	sources := map[string][]string{} // by reason
+// toleratedIn returns the sources of the differences that pass although no line approves them, by
+// the reason.
+func toleratedIn(verdicts []Verdict) map[string][]string {
+	sources := map[string][]string{}
 	for _, v := range verdicts {
 		for _, harm := range v.harms {
 			if harm.ending == nil {
@@ -163,7 +164,24 @@ func (t *Table) listTolerated(verdicts []Verdict) {
 			}
 		}
 	}
+	return sources
+}
+
+// addUncompared makes a pass partial for each of the sources that the user has not ignored.
+func (t *Table) addUncompared(sources []string, approvals *outcome.Approvals) {
+	for _, source := range sources {
+		if !approvals.Ignored.Has(source) && !slices.Contains(t.unchecked.Uncompared, source) {
+			t.unchecked.Uncompared = append(slices.Clip(t.unchecked.Uncompared), source)
+			t.describe([]string{"not checked, since " + outcome.Uncompared + ": " + source})
+		}
+	}
+}
+
+// listTolerated takes the result of toleratedIn.
+func (t *Table) listTolerated(sources map[string][]string) {
 	for _, reason := range slices.Sorted(maps.Keys(sources)) {
-		t.Remarks = append(t.Remarks, ListAll("no finding, but "+reason, sources[reason])...)
+		if reason != outcome.Uncompared {
+			t.Remarks = append(t.Remarks, ListAll("no finding, but "+reason, sources[reason])...)
+		}
 	}
 }

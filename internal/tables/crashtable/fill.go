@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
@@ -413,9 +414,11 @@ func (t *Filler) fill(table *Table, plans []Plan) error {
 		}
 	}
 	table.AddEndings(byCell)
+	tolerated := toleratedIn(slices.Concat(byCell...))
+	table.addUncompared(tolerated[outcome.Uncompared], t.Subject.Approvals)
 	t.reviewApprovals(byCell)
 	table.listManners(slices.Concat(byCell...), t.Seed)
-	table.listTolerated(slices.Concat(byCell...))
+	table.listTolerated(tolerated)
 	t.Warnings = append(t.Warnings, table.unchecked.warnings()...)
 	table.Claims = append(t.Subject.Claims(slices.Concat(byCell...)), table.Claims...)
 	return search.Each(len(byCell), func(cell int) error {

@@ -17,7 +17,7 @@ type Unchecked struct {
 	// Values counts the tables and fields that are not compared, and Parts the kinds of run or of
 	// call that the table lacks.
 	Values, Parts int
-	// Uncompared names the stored data that no run compares, although the user has not ignored it.
+	// Uncompared names the data that no run compares, although the user has not ignored it.
 	// The test then passes only in part.
 	Uncompared []string
 	// Races counts those that were left out, wholly or in part.
@@ -33,7 +33,7 @@ func (u Unchecked) warnings() []string {
 	if len(u.Uncompared) == 0 {
 		return nil
 	}
-	return []string{"this stored data cannot be compared, so a bug in it would pass: " + strings.Join(firstOf(u.Uncompared, NamesInLine, "names"), ", ") +
+	return []string{"this data cannot be compared, so a bug in it would pass: " + strings.Join(firstOf(u.Uncompared, NamesInLine, "names"), ", ") +
 		". -v says why. If it does not matter, say so with a line \"ignore NAME\", or in Service.Caches"}
 }
 

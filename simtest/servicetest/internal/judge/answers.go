@@ -4,6 +4,7 @@ package judge
 // a read leaves the usual state, and still answers with a price of 0.
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,8 +36,16 @@ func wordsOf(path string) string { return strings.ToLower(wordBreak.ReplaceAllSt
 
 // wrongAnswers is for a run that has left the usual state.
 func (l *Library) wrongAnswers(got *observed.Observation, id scene.ID) (all []outcome.Outcome) {
+	add := func(differences []outcome.Difference) {
+		if len(differences) > 0 {
+			all = append(all, outcome.Of(differences...))
+		}
+	}
+	if got.Race != nil {
+		add(l.otherCountdowns(got.Race, l.references[id]))
+	}
 	if !got.Disturbance.IsRealFault || !l.isInOrder(got, id) {
-		return nil
+		return all
 	}
 	usual := l.Usual(id)
 	for i, s := range got.Sent() {
@@ -44,46 +53,94 @@ func (l *Library) wrongAnswers(got *observed.Observation, id scene.ID) (all []ou
 			return p.From <= s.Answered().Time && s.Copies[0].Submitted.Time <= p.To
 		}
 		if s.Copies[0].IsAccepted && slices.ContainsFunc(got.Disturbance.Periods, isHit) {
-			if o := l.wrongAnswer(s, i, usual); len(o) > 0 {
-				all = append(all, o)
-			}
+			wrong, tolerated := l.wrongAnswer(s, i, usual)
+			add(wrong)
+			add(tolerated)
 		}
 	}
 	return all
 }
 
 // wrongAnswer returns the fields that have another value than every reference gives them. The
-// answer to a repeat is right too, since a client or a driver may have retried.
-func (l *Library) wrongAnswer(s observed.Step, index int, usual *Reference) outcome.Outcome {
+// answer to a repeat is right too, since a client or a driver may have retried. A field is only
+// tolerated if the fault may be a good reason for its value.
+func (l *Library) wrongAnswer(s observed.Step, index int, usual *Reference) (wrong, tolerated []outcome.Difference) {
 	first := usual.Plain.Steps[index]
-	told, want := l.replyOf(s, Control{}), l.replyOf(first, Control{})
+	told, want := l.fieldsOf(s), l.fieldsOf(first)
 	again := want
 	if reply, ok := l.Again[index]; ok {
 		first.Reply = reply
-		again = l.replyOf(first, Control{})
+		again = l.fieldsOf(first)
 	}
 	paths := slices.DeleteFunc(told.differsFrom(want), func(path string) bool {
-		isOfRepeat := told[path] == again[path] || (again[path] != want[path] && s.Copies[0].Tries > 1)
 		isRandom := outcome.IsMasked(want[path]) && told[path] != "" && told[path] != "0" // it may look like a word
-		return isOfRepeat || isRandom || effortField.MatchString(wordsOf(path)) || !l.agreeOn(usual, index, path)
+		return told[path] == again[path] || isRandom
 	})
+	isUnjudged := func(path string) bool {
+		isMeasure := effortField.MatchString(wordsOf(path)) || countdownField.MatchString(wordsOf(path))
+		countsTries := again[path] != want[path] && s.Copies[0].Tries > 1
+		return isMeasure || countsTries || !l.agreeOn(usual, index, path)
+	}
 	// An answer that says what has gone wrong is true, although it is not the usual one.
-	isCandid := slices.ContainsFunc(paths, func(path string) bool {
+	isCandid := func(path string) bool {
 		_, isUsual := want[path]
 		isWords := figure.FindString(told[path]) != told[path]
-		return !isUsual || progressField.MatchString(wordsOf(path)) || (isWords && verdictField.MatchString(wordsOf(path)))
-	})
-	var all []outcome.Difference
+		isVerdict := progressField.MatchString(wordsOf(path)) || (isWords && verdictField.MatchString(wordsOf(path)))
+		return !isUnjudged(path) && (!isUsual || isVerdict)
+	}
 	for _, path := range paths {
 		d := outcome.WrongAnswer.Of(s.Name, path)
 		d.Diff = told.beside(want, path)
-		if isCandid {
+		switch {
+		case isCandid(path):
 			d.Source = s.Route
-			d.Tolerated = "after a fault, an answer says that something is not as usual, and its other values are not compared, for"
+			d.Tolerated = "after a fault, an answer says that something is not as usual, for"
+			tolerated = append(tolerated, d)
+		case isUnjudged(path) || slices.ContainsFunc(paths, isCandid):
+			tolerated = append(tolerated, uncompared(d, s, path))
+		default:
+			wrong = append(wrong, d)
 		}
-		all = append(all, d)
 	}
-	return outcome.Of(all...)
+	return wrong, tolerated
+}
+
+// otherCountdowns returns the fields that replyOf leaves out of a race, if no order has their
+// value.
+func (l *Library) otherCountdowns(race *observed.Race, orders []*Reference) (all []outcome.Difference) {
+	for _, s := range race.Requests() {
+		var usual []reply
+		for _, order := range orders {
+			if order.Plain.Race != nil {
+				first, second := order.Plain.Race.InOrder()
+				usual = append(usual, l.fieldsOf(first), l.fieldsOf(second))
+			}
+		}
+		told := l.fieldsOf(s)
+		for _, path := range slices.Sorted(maps.Keys(told)) {
+			isAlike := func(other reply) bool { return other[path] == told[path] }
+			if len(usual) > 0 && countdownField.MatchString(wordsOf(path)) && !slices.ContainsFunc(usual, isAlike) {
+				all = append(all, uncompared(outcome.WrongAnswer.Of(s.Name, path), s, path))
+			}
+		}
+	}
+	return all
+}
+
+// uncompared marks the difference in a field of an answer as one that no run can judge.
+func uncompared(d outcome.Difference, s observed.Step, path string) outcome.Difference {
+	d.Source = s.Route + "." + path
+	d.Tolerated = outcome.Uncompared
+	return d
+}
+
+// VaryingFields names the fields of the steps' answers that differ between the references, and are
+// neither IDs nor times.
+func (l *Library) VaryingFields(usual *Reference) []string {
+	_, _, names := l.Replies.Normalized()
+	return slices.DeleteFunc(names, func(name string) bool {
+		return !slices.ContainsFunc(usual.Plain.Steps, func(s observed.Step) bool { return strings.HasPrefix(name+".", s.Route+".") })
+	})
 }
 
 // agreeOn reports whether all variations of a reference have the same field in an answer.

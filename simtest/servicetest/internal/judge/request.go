@@ -52,12 +52,17 @@ func recordOf(s observed.Step) state.Record {
 // its verdict, so only its other words count.
 var figure = regexp.MustCompile(`[\pL\d.]*\d[\pL\d.]*`)
 
-// replyOf leaves out the fields that the held call changes by itself, or that any delay does.
-func (l *Library) replyOf(s observed.Step, control Control) reply {
+func (l *Library) fieldsOf(s observed.Step) reply {
 	fields := reply(l.Replies.Fields(recordOf(s)))
 	if text := fields[wholeBody]; figure.FindString(text) != text {
 		fields[wholeBody] = figure.ReplaceAllString(text, "0")
 	}
+	return fields
+}
+
+// replyOf leaves out the fields that the held call changes by itself, or that any delay does.
+func (l *Library) replyOf(s observed.Step, control Control) reply {
+	fields := l.fieldsOf(s)
 	maps.DeleteFunc(fields, func(path, _ string) bool {
 		return control.hasHold(outcome.OtherReply.Of("", path)) || countdownField.MatchString(wordsOf(path))
 	})

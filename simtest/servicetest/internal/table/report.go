@@ -84,7 +84,7 @@ func (l *learner) describe() {
 	ids, times, unchecked := usual.Form.Normalized()
 	l.list("random IDs, compared by what they refer to", ids)
 	l.list("times, which may move by the length of a run", times)
-	l.skipStored("they differ even without a fault", append(unchecked, usual.Varying...))
+	l.skipStored("they differ even without a fault", slices.Concat(unchecked, usual.Varying, l.Library.VaryingFields(usual)))
 	l.skipStored(unlisted, usual.Plain.Unlisted)
 	l.describeOmissions()
 	switch {
