@@ -22,6 +22,9 @@ const (
 	harmless harm = iota
 	// lateNotice allows the wait for a poll, and an error of the change stream.
 	lateNotice
+	// missingData allows errors and delays, since a document or an index is gone, or a guard's
+	// store has failed over. It costs no lease.
+	missingData
 	// oneCall is a call that is lost, refused or silent. It allows that call's error and delay.
 	oneCall
 	// outage is a time in which the process cannot work, or cannot reach the database.
@@ -36,8 +39,10 @@ var harms = map[faults.Kind]harm{
 	faults.Drift: harmless, faults.RouterClock: harmless,
 
 	faults.Drop: lateNotice, faults.Delay: lateNotice, faults.Duplicate: lateNotice, faults.FailWatch: lateNotice,
-	faults.LoseHistory: lateNotice, faults.Delete: lateNotice, faults.DropIndex: lateNotice,
-	faults.RedisFailover: lateNotice, faults.PostgresFailover: lateNotice, // the guards have their own leases
+	faults.LoseHistory: lateNotice,
+
+	faults.Delete: missingData, faults.DropIndex: missingData,
+	faults.RedisFailover: missingData, faults.PostgresFailover: missingData, // the guards have their own leases
 
 	faults.LoseCall: oneCall, faults.LoseReply: oneCall, faults.Stall: oneCall, faults.Conflict: oneCall,
 	faults.PartialBatch: oneCall, faults.LateCommand: oneCall, faults.VisibilityGap: oneCall, faults.Stale: oneCall,
@@ -136,16 +141,19 @@ func (s *State) disturbedUntil(process int) (until time.Duration) {
 	return until
 }
 
-// faultedSince reports whether a fault has affected the process at or after the given time.
+// faultedSince reports whether a fault has affected the process's calls at or after the given time.
 func (s *State) faultedSince(process int, t time.Duration) bool {
-	since := s.earliest(min(t, s.Now)) - s.reconnectDelay() // a date of a clock that is ahead can be later
-	return slices.ContainsFunc(s.disturbances, func(d disturbance) bool { return d.touches(process) && d.until >= since })
+	return len(s.faultsSince(process, t)) > 0
 }
 
-// struckSince is faultedSince without the waits for locks, whose ends the journal shows exactly.
-func (s *State) struckSince(process int, t time.Duration) bool {
-	since := s.earliest(t) - s.reconnectDelay()
-	return slices.ContainsFunc(s.disturbances, func(d disturbance) bool { return d.touches(process) && d.until >= since && !d.isWait })
+func (s *State) faultsSince(process int, t time.Duration) (all []disturbance) {
+	since := s.earliest(min(t, s.Now)) - s.reconnectDelay() // a date of a clock that is ahead can be later
+	for _, d := range s.disturbances {
+		if d.touches(process) && d.harm > lateNotice && d.until >= since {
+			all = append(all, d)
+		}
+	}
+	return all
 }
 
 // databaseFaultedSince is faultedSince for the faults that affect every process.
@@ -249,7 +257,7 @@ const (
 // paceOf leaves out the engines that only publish.
 func (s *State) paceOf(group string) (p pace) {
 	for _, e := range s.Engines {
-		if e.Group == group && (len(e.Limits) > 0 || e.Prefix == unknownPrefix) {
+		if e.consumesIn(group) {
 			p.poll = max(p.poll, cmp.Or(e.PollInterval, defaultPollInterval))
 			p.lock = max(p.lock, cmp.Or(e.LockTimeout, defaultLockTimeout))
 		}
@@ -257,9 +265,24 @@ func (s *State) paceOf(group string) (p pace) {
 	return p
 }
 
-// keepsUnfinished reports whether no engine of the group has asked for ExpireUnfinished.
-func (s *State) keepsUnfinished(group string) bool {
-	return !slices.ContainsFunc(s.Engines, func(e *Engine) bool {
-		return e.Group == group && !e.keepsUnfinished && (len(e.Limits) > 0 || e.Prefix == unknownPrefix)
+// hasAskedForLoss reports whether a replica of the group has ever had ExpireUnfinished.
+func (s *State) hasAskedForLoss(group string) bool {
+	return slices.ContainsFunc(s.Engines, func(e *Engine) bool { return e.consumesIn(group) && !e.keepsUnfinished })
+}
+
+// asksForLoss reports whether the ExpireUnfinished of one of its replicas still applies to a topic
+// of the group. It ends once that replica has left, one without the option has subscribed after it,
+// and a collector has had the time to remove the TTLs that it wrote.
+func (s *State) asksForLoss(group, topic string) bool {
+	return slices.ContainsFunc(s.Engines, func(e *Engine) bool {
+		if !e.consumesIn(group) || e.keepsUnfinished {
+			return false
+		}
+		left, hasLeft := s.leftAt(e)
+		return !hasLeft || !slices.ContainsFunc(s.Engines, func(next *Engine) bool {
+			at, subscribed := next.subscribedAt[topic]
+			return next.Group == group && next.keepsUnfinished && subscribed && at > e.storedOptionsAt &&
+				s.collectorHadTime(e.Prefix, max(left, at))
+		})
 	})
 }

@@ -337,6 +337,14 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 		s.Subscriptions = append(s.Subscriptions, s.Subscription.After)
 	}
 	s.linkSuccessor(s.Subscription, write.Document)
+	if write.Point == string(protocol.SubscriptionCreate) || write.Point == string(protocol.SubscriptionReplace) {
+		for _, e := range s.enginesOf(event.Process) {
+			if e.Group == group {
+				e.storedOptions = true
+				e.storedOptionsAt = event.Time
+			}
+		}
+	}
 	now := s.Subscription.After
 	policy := Policy{
 		MaxRetries: integer(write.Document, "maxRetries"),

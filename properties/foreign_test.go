@@ -36,13 +36,14 @@ func accusesOf(j *journal.Journal, id, text string) bool {
 }
 
 func TestOnlyAHandlerWithAContextMustBeCancelledBeforeAReap(t *testing.T) {
-	run := edited(mutantRun(t, "completion-without-status"), without(journal.HandlerCancelled))
+	stubborn := scenarios.Workload{Replicas: 2, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 36 * time.Second, Stubborn: true}}}}
+	silence := scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Before, 2*time.Minute)
+	run := edited(recorded(t, stubborn, scenarios.Bug{}, silence...), without(journal.HandlerCancelled))
 	violationIn(t, run, "I3", "cancelled before")
-	service := edited(run, unreported)
-	if accusesOf(service, "I3", "cancelled before") {
+	if accusesOf(edited(run, unreported), "I3", "cancelled before") {
 		t.Error("want no demand to cancel a service's handler, got one")
 	}
-	violationIn(t, service, "I3", "whose lease has ended")
+	violationIn(t, edited(mutantRun(t, "completion-without-status"), unreported), "I3", "whose lease has ended")
 }
 
 // retryShifted moves the dates at which the second attempt was created and is due.

@@ -162,7 +162,7 @@ func checkHasItsEvent(s *State, d *Delivery) {
 	if s.SubscriptionOf(d.Group, d.Topic) == nil {
 		return
 	}
-	if event != nil && event.collected && s.checkedUnless(byOption, !s.keepsUnfinished(d.Group)) {
+	if event != nil && event.collected && s.checkedUnless(byOption, s.hasAskedForLoss(d.Group)) {
 		s.Violate("expected a delivery to group %s only for a stored event; saw one for event %s, which the collector has deleted",
 			d.Group, event.ID)
 	}
@@ -177,7 +177,7 @@ func checkDeletion(s *State, deletion *journal.Event) {
 	if event := s.EventOf(write.Key); event != nil && strings.HasSuffix(write.Collection, ".events") {
 		checkEventCouldGo(s, event)
 	}
-	if d := s.DeliveryOf(write.Key); d != nil && d.failed() && s.checkedUnless(byOption, !s.keepsUnfinished(d.Group)) {
+	if d := s.DeliveryOf(write.Key); d != nil && d.failed() && s.checkedUnless(byOption, s.asksForLoss(d.Group, d.Topic)) {
 		s.Violate("expected the failure of event %s in group %s to be listed until an operator acts; saw it expire",
 			d.EventID, d.Group)
 	}
@@ -214,7 +214,7 @@ func checkEventWasFinished(s *State, subscription *Subscription, event *Event) {
 			state = d.Status
 		}
 	}
-	if s.checkedUnless(byOption, !s.keepsUnfinished(subscription.Group)) &&
+	if s.checkedUnless(byOption, s.asksForLoss(subscription.Group, subscription.Topic)) &&
 		!s.excused(byForeignTTL, event.hasTTL && s.mayBeUnprotected(subscription, event)) {
 		s.Violate("expected event %s to be kept until group %s has finished it; saw it deleted while it was %s",
 			event.ID, subscription.Group, state)

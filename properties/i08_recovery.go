@@ -20,16 +20,18 @@ import (
 // In a workload with a surge, new events then find every replica at its full capacity.
 var recovery = Property{
 	ID: "I8", Name: "recovery",
-	Statement:     "Once faults stop, a due event of a group that has a replica starts within a lease and a few polls.",
-	SkipsCommands: true,
+	Statement: "Once faults stop, a due event of a group that has a replica starts within a lease and a few polls.",
 	New: func() Checker {
 		return &recoveryChecker{
-			dropped: map[string]bool{}, notified: map[string]bool{}, storedBefore: map[int]int{}, movedAt: map[string]time.Duration{},
+			takeovers: takeovers{},
+			dropped:   map[string]bool{}, notified: map[string]bool{}, storedBefore: map[int]int{}, movedAt: map[string]time.Duration{},
 		}
 	},
 }
 
 type recoveryChecker struct {
+	takeovers takeovers
+
 	needsPoll bool            // a process has left, or lacks a notification or a timer
 	dropped   map[string]bool // events whose notification was dropped
 	notified  map[string]bool // late events that a change stream has delivered
@@ -41,6 +43,10 @@ type recoveryChecker struct {
 type groupEvent struct{ group, event string }
 
 func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
+	if event.Kind == journal.Issued {
+		b.takeovers.observe(s, event)
+		return
+	}
 	b.observeStreams(s, event)
 	switch event.Kind {
 	case journal.HandlerStarted:

@@ -63,6 +63,9 @@ func checkHistoryRetained(s *State, write *journal.Write) {
 	case !ends || delivery.Expires == 0 && at > s.latest(s.Now)+s.setBack:
 		s.Violate("expected delivery %s to be kept for the configured retention; saw its history deleted earlier", delivery.ID)
 	case attempt == nil:
+		if delivery.Expires == 0 {
+			checkHistoryGoes(s, delivery)
+		}
 		for _, left := range s.AttemptsOf(delivery.ID) {
 			if !left.Gone && left.Expires == 0 && left.Status != "pending" && left.EndedAt <= s.virtual(delivery.EndedAt) {
 				s.Violate("expected attempt %d to be deleted with delivery %s; saw it stay", left.Number, delivery.ID)
@@ -71,8 +74,8 @@ func checkHistoryRetained(s *State, write *journal.Write) {
 	}
 }
 
-// checkHistoryGoes judges a finished delivery that is still stored at the end of the run, whether
-// or not its group has a replica.
+// checkHistoryGoes judges for how long a finished delivery has stayed: until its deletion, or the
+// end of the run. Its group need not have a replica.
 func checkHistoryGoes(s *State, delivery *Delivery) {
 	if delivery.Expires != 0 { // Pulse has given it a TTL
 		for _, attempt := range s.AttemptsOf(delivery.ID) {
@@ -100,7 +103,7 @@ func checkHistoryGoes(s *State, delivery *Delivery) {
 		due = max(due, sub.cursorMoved)
 	}
 	if s.collectorHadTime(event.prefix, due) {
-		s.Violate("expected finished delivery %s to be deleted by the collector's next pass after %v; saw it stay", delivery.ID, due)
+		s.Violate("expected finished delivery %s to be deleted by the collector's next pass after %v; saw it stay until %v", delivery.ID, due, s.Now)
 	}
 }
 

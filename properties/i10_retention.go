@@ -97,6 +97,7 @@ func checkRetained(s *State, deletion *journal.Event) {
 	if event.Expires == 0 || s.virtual(event.Expires) > s.latest(s.Now)+s.setBack {
 		s.Violate("expected event %s to be kept for its retention; saw it deleted before the end of that", event.ID)
 	}
+	checkCollected(s, event)
 	for _, sub := range s.Subscriptions {
 		// A group that has subscribed during the collector's pass was too late to ask.
 		isKnown := sub.subscribedStep > 0 && sub.since < s.Now && !s.faultedSince(deletion.Process, sub.since) &&
@@ -124,7 +125,7 @@ func (s *State) wantedUntil(sub *Subscription, event *Event) (earliest, latest t
 	}
 	earliest = forever
 	for _, e := range s.Engines {
-		if e.Group == sub.Group && e.Prefix != unknownPrefix {
+		if e.consumesIn(sub.Group) && e.Prefix != unknownPrefix {
 			end := published + cmp.Or(e.KeepsEvents, forever/2)
 			earliest, latest = min(earliest, end), max(latest, end+time.Second)
 		}
@@ -144,8 +145,9 @@ func checkKeptFor(s *State, event *Event) {
 	}
 }
 
-// checkCollected judges an event that is still stored at the end of the run. The collector stops at
-// an earlier event of the topic that must stay, so all of those must be finished too.
+// checkCollected judges for how long an event has stayed: until its deletion, or the end of the
+// run. The collector stops at an earlier event of the topic that must stay, so all of those must be
+// finished too.
 func checkCollected(s *State, event *Event) {
 	if event.keptUntil == 0 || event.keptUntil > s.Now || event.hasTTL {
 		return
@@ -155,22 +157,22 @@ func checkCollected(s *State, event *Event) {
 		if other.Topic != event.Topic || (other.Gone && other.goneAt < due) || other.keptUntil == 0 || other.keptUntil > event.keptUntil {
 			continue
 		}
-		finished, ok := s.finishedSince(other)
+		finished, ok := other.goneAt, true
+		if !other.Gone || other.goneAt == s.Now {
+			finished, ok = s.finishedSince(other)
+		}
 		if !ok {
 			return
 		}
 		due = max(due, finished)
 	}
 	if s.collectorHadTime(event.prefix, due) {
-		s.Violate("expected finished event %s to be deleted by the collector's next pass after %v; saw it stay", event.ID, due)
+		s.Violate("expected finished event %s to be deleted by the collector's next pass after %v; saw it stay until %v", event.ID, due, s.Now)
 	}
 }
 
 // finishedSince returns since when no group has needed or wanted the event, or false if one does.
 func (s *State) finishedSince(event *Event) (since time.Duration, ok bool) {
-	if event.Gone {
-		return event.goneAt, true
-	}
 	hasGroup := false
 	for _, sub := range s.Subscriptions {
 		if sub.Topic != event.Topic || sub.gone {

@@ -89,7 +89,7 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 // mayMissEvents reports whether the process can have to report events that have expired: its group
 // has asked for that, or Pulse has published with a TTL.
 func (s *State) mayMissEvents(process int) bool {
-	return slices.ContainsFunc(s.enginesOf(process), func(e *Engine) bool { return !s.keepsUnfinished(e.Group) }) ||
+	return slices.ContainsFunc(s.enginesOf(process), func(e *Engine) bool { return s.hasAskedForLoss(e.Group) }) ||
 		slices.ContainsFunc(s.Events, func(e *Event) bool { return e.hadTTL })
 }
 

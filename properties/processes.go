@@ -51,9 +51,33 @@ type Engine struct {
 	keepsUnfinished bool // it has not asked for ExpireUnfinished
 	closing         bool // the journal has its own Close
 	died            bool
+	// subscribedAt is when Subscribe last returned for each topic. storedOptionsAt is when the engine
+	// last wrote its options into a subscription, which it may do although Subscribe then fails.
+	subscribedAt    map[string]time.Duration
+	storedOptions   bool
+	storedOptionsAt time.Duration
 	// opened and until are when it was opened, and when it or its process first began to close.
 	// until is zero before that, and after a crash.
 	opened, until time.Duration
+}
+
+// consumesIn reports whether the engine is a replica of the group, and does not only publish.
+func (e *Engine) consumesIn(group string) bool {
+	return e.Group == group && (len(e.Limits) > 0 || e.storedOptions || e.Prefix == unknownPrefix)
+}
+
+// leftAt returns when the engine has died or begun to close, or when its last handler has returned.
+func (s *State) leftAt(e *Engine) (at time.Duration, ok bool) {
+	at = e.until
+	for _, h := range s.Handlers {
+		if h.Process == e.Process && h.Life == e.Life {
+			if !h.Ended {
+				return 0, false
+			}
+			at = max(at, h.returnedAt)
+		}
+	}
+	return at, e.died || e.until > 0
 }
 
 // Limit is how many handlers of a topic may run at once in a process.
@@ -67,7 +91,7 @@ func (s *State) opened(process int, engine *journal.Engine) {
 		Process: process, Life: s.lives[process], Group: engine.Group, Prefix: engine.Prefix,
 		LockTimeout: engine.LockTimeout, PollInterval: engine.PollInterval, Retention: engine.HistoryRetention,
 		KeepsEvents: engine.EventRetention, legacyWindow: cmp.Or(engine.LegacyWindow, protocol.DefaultLegacyWindow),
-		keepsUnfinished: engine.KeepsUnfinished, opened: s.Now,
+		keepsUnfinished: engine.KeepsUnfinished, opened: s.Now, subscribedAt: map[string]time.Duration{},
 	})
 }
 
@@ -147,6 +171,7 @@ func (s *State) subscribed(event *journal.Event, subscription *journal.Subscript
 	for _, engine := range slices.Backward(s.Engines) {
 		if engine.Process == event.Process && engine.Group == subscription.Group {
 			engine.Limits = append(engine.Limits, Limit{subscription.Topic, subscription.Concurrency})
+			engine.subscribedAt[subscription.Topic] = event.Time
 			return
 		}
 	}

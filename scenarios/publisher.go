@@ -33,6 +33,7 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 	options.ExpireUnfinished = w.ExpireUnfinished || w.ExpiringPublishers
 	if progress.legacy {
 		options.Store = legacyPublisher{p.Store()}
+		options.Host = w.withSizes(p, unorderedIDs{p.Host().(simulatedHost)})
 	}
 	publish := withoutTransaction
 	if w.TransactionFor > 0 && progress.first && !progress.legacy {
@@ -125,6 +126,15 @@ func (w Workload) inTransaction(
 			return p.Sleep(ctx, w.TransactionFor)
 		})
 	}
+}
+
+// unorderedIDs puts the random end of each ID first. A legacy event's ID and date are two readings
+// of a clock, so the engine may not rely on their being in the same order.
+type unorderedIDs struct{ simulatedHost }
+
+func (h unorderedIDs) NewID() string {
+	id := h.simulatedHost.NewID()
+	return id[28:] + id[8:28] + id[:8]
 }
 
 // legacyPublisher makes an engine publish as Pulse before 4.4 did: without a sequence.

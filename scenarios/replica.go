@@ -46,6 +46,7 @@ func (r replica) topics() (topics []TopicLoad) {
 		}
 		if r.group > 0 {
 			topic.Do.Publish = 0
+			topic.Do.Time = cmp.Or(r.LaterGroupsTake, topic.Do.Time)
 			if topic.Options.Delivery != engine.AtMostOnce {
 				topic.Options.MaxRetries = engine.NoRetries
 			}

@@ -32,9 +32,11 @@ type sizedHost struct {
 func (h sizedHost) Sizes() *sizes.Table { return h.table }
 
 // hostOf returns the process's host. Only a workload with Sizes has their crossings in its journal.
-func (w Workload) hostOf(p *sim.Process) host.Host {
+func (w Workload) hostOf(p *sim.Process) host.Host { return w.withSizes(p, p.Host().(simulatedHost)) }
+
+func (w Workload) withSizes(p *sim.Process, inner simulatedHost) host.Host {
 	if len(w.Sizes) == 0 {
-		return p.Host()
+		return inner
 	}
 	world := coreworld.Of(p.World())
 	record := func(name sizes.Name) {
@@ -43,14 +45,17 @@ func (w Workload) hostOf(p *sim.Process) host.Host {
 		}
 		world.RecordTask(journal.Remarked, world.Current(), &journal.Remark{Text: sizes.Remark, Detail: string(name)})
 	}
-	return sizedHost{p.Host().(simulatedHost), &sizes.Table{Small: w.Sizes, OnCrossed: record}}
+	return sizedHost{inner, &sizes.Table{Small: w.Sizes, OnCrossed: record}}
 }
 
 // openSized is p.Open with the workload's Sizes.
 func (w Workload) openSized(ctx context.Context, p *sim.Process, options engine.Options) (*engine.Engine, error) {
-	options = p.Options(options)
-	options.Host = w.hostOf(p)
-	return engine.Open(ctx, options)
+	if options.Host == nil {
+		options.Host = w.hostOf(p)
+	}
+	opened := p.Options(options)
+	opened.Host = options.Host
+	return engine.Open(ctx, opened)
 }
 
 func (w Workload) checkSizes() error {

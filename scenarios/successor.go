@@ -50,7 +50,7 @@ func (r replica) succeedAgain(ctx context.Context, p *sim.Process) error {
 	if err := await(ctx, p, r.ReplaceAt, func() bool { return r.allSubscribed(p.World(), ended, successorGroup) }); err != nil {
 		return err
 	}
-	options, topics := r.successorOptions(), slices.Clone(r.Topics)
+	options, topics := r.successorOptions(), r.topicsOf(thirdGroup)
 	options.ConsumerGroup = thirdGroup
 	for i := range topics {
 		topics[i].Options.Replaces = successorGroup
@@ -82,7 +82,7 @@ func (w Workload) successorOptions() engine.Options {
 }
 
 func (w Workload) successorTopics() []TopicLoad {
-	topics := slices.Clone(w.Topics)
+	topics := w.topicsOf(successorGroup)
 	for i := range topics {
 		topics[i] = topics[i].inSuccessor()
 	}
@@ -108,7 +108,17 @@ func await(ctx context.Context, p *sim.Process, from time.Duration, condition fu
 }
 
 func (w Workload) allSubscribed(world *sim.World, ended *sim.Ended, group string) bool {
-	return !slices.ContainsFunc(w.Topics, func(topic TopicLoad) bool { return !ended.Subscribed(world, group, topic.Name) })
+	return !slices.ContainsFunc(w.topicsOf(group), func(topic TopicLoad) bool { return !ended.Subscribed(world, group, topic.Name) })
+}
+
+// topicsOf returns a copy of the topics to which a group subscribes.
+func (w Workload) topicsOf(group string) []TopicLoad {
+	isSuccessor := group == successorGroup || group == thirdGroup
+	return slices.DeleteFunc(slices.Clone(w.Topics), func(topic TopicLoad) bool { return isSuccessor && topic.Stays })
+}
+
+func (w Workload) stays(topic string) bool {
+	return slices.ContainsFunc(w.Topics, func(t TopicLoad) bool { return t.Name == topic && t.Stays })
 }
 
 // isReplacedGroup reports whether a later group takes over from the group. Its pending deliveries

@@ -169,6 +169,8 @@ type Workload struct {
 	JoinAt time.Duration
 	// LaterGroupsAt is when the groups after the first start. Default: with the first.
 	LaterGroupsAt time.Duration
+	// LaterGroupsTake is how long their handlers take. Default: as long as those of the first.
+	LaterGroupsTake time.Duration
 	// Surge checks that no fault has cost a replica a worker. When everything is delivered and the
 	// faults have ended, the first publisher stores as many events as each topic can run at once.
 	// Their handlers wait for each other, and I8 is violated if they wait in vain.
@@ -215,7 +217,9 @@ type TopicLoad struct {
 	// OrderingKeys is how many ordering keys there are. Each in turn gets two consecutive events,
 	// and then two events have none. Default: no event has one.
 	OrderingKeys int
-	Do           Work
+	// Stays leaves the topic with the first group when a successor takes over the others.
+	Stays bool
+	Do    Work
 }
 
 // OrderingKey returns the ordering key of the event with the number, or "".
@@ -386,7 +390,8 @@ func (w Workload) delivered(world *sim.World, ended *sim.Ended) bool {
 	prefix := cmp.Or(w.Prefix, defaultPrefix)
 	for _, delivery := range world.Documents(prefix + ".deliveries") {
 		group, event := document.Text(delivery, "consumerGroup"), document.Text(delivery, "eventId")
-		if !w.settled(delivery) && !w.isReplacedGroup(group) && !ended.Held(world, group, event) {
+		isReplaced := w.isReplacedGroup(group) && !w.stays(document.Text(delivery, "topic"))
+		if !w.settled(delivery) && !isReplaced && !ended.Held(world, group, event) {
 			return false
 		}
 	}

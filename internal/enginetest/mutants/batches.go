@@ -29,7 +29,7 @@ var ofBatches = []Mutant{
 		Faults: []faults.Fault{
 			inject(faults.Stall, protocol.Publish, 1, 7*time.Second), inject(faults.Refuse, protocol.Publish, 1, time.Second),
 		},
-		Source: []Rewrite{{`err == nil && len(unkeyed) > 0`, `len(unkeyed) > 0`}},
+		Source: []Rewrite{{`err == nil && len(unkeyed) > 0`, `len(unkeyed) > 0`}, ignoreMissingEvents},
 	},
 	{
 		Name: "batch-unfenced", What: "a batch of successes is written without its tokens", Caught: "I3",
@@ -38,8 +38,14 @@ var ofBatches = []Mutant{
 	},
 	{
 		Name: "batch-believed", What: "workers run candidates that another process has claimed", Caught: "I3",
-		Workload: scenarios.Workload{Replicas: 3, JoinAt: time.Second, Topics: backlog(unordered, scenarios.Work{}).Topics},
-		Source:   []Rewrite{{`partial = token`, `partial = ""`}}, Seeds: 200,
+		Workload: scenarios.Workload{Replicas: 2, JoinAt: time.Second, Topics: []scenarios.TopicLoad{
+			{Events: 12, Together: 12, Options: unordered, Do: scenarios.Work{Time: 5 * time.Second}},
+		}},
+		Faults: []faults.Fault{{ // until the other replica has begun to claim
+			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptScan), Position: faults.Unanswered,
+			Occurrence: 1, Span: 250 * time.Millisecond,
+		}},
+		Source: []Rewrite{{`partial = token`, `partial = ""`}}, Seeds: 200,
 	},
 	{
 		Name: "batch-fenced-in-silence", What: "a batch of successes that was fenced out counts as recorded", Caught: "I18",

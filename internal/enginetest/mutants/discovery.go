@@ -42,7 +42,10 @@ var ofDiscovery = []Mutant{
 		Workload: scenarios.Workload{
 			Replicas: 1, LegacyPublishers: 1, HistoryRetention: 2 * time.Second, StayFor: 2 * time.Minute, Topics: []scenarios.TopicLoad{{}},
 		},
-		Faults: []faults.Fault{crash(string(protocol.RetentionDelivery))},
+		Faults: []faults.Fault{{ // a replica remembers the legacy events that it has delivered
+			Kind: faults.Crash, Process: "worker-1", Point: string(protocol.ReconcileScan), Position: faults.After,
+			Occurrence: 4, Span: 5 * time.Second,
+		}},
 		Source: []Rewrite{ignoreCursor},
 	},
 	{

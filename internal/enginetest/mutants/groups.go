@@ -78,7 +78,7 @@ var leavesLeftover = []faults.Fault{
 	},
 	{
 		Kind: faults.Crash, Process: "shipping-worker-1", Point: string(protocol.AttemptCreate), Position: faults.After,
-		Occurrence: 2, Span: 9 * time.Minute,
+		Occurrence: 1, Span: 9 * time.Minute,
 	},
 }
 

@@ -188,7 +188,7 @@ var ofLeases = []Mutant{
 	{
 		Name: "order-renewed-for-another", What: "an ordering lease is renewed without checking its token", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 45 * time.Second, Stubborn: true}}),
-		Faults:   scenarios.SilentHeartbeats(protocol.OrderHeartbeat, faults.Before, 40*time.Second),
+		Faults:   []faults.Fault{freeze(protocol.OrderHeartbeat, 40*time.Second)},
 		Command:  at(withoutFilter("orderedLockToken"), protocol.OrderHeartbeat), Seeds: 20,
 	},
 	notUnique(Mutant{
@@ -208,8 +208,8 @@ var ofLeases = []Mutant{
 	},
 	{
 		Name: "completion-without-status", What: "completion does not check whether the attempt is still pending", Caught: "I4",
-		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 36 * time.Second, Stubborn: true}}),
-		Faults:   scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Before, 2*time.Minute),
+		Workload: topics(scenarios.TopicLoad{}),
+		Faults:   []faults.Fault{freeze(protocol.AttemptSucceed, 40*time.Second)},
 		Command:  at(withoutFilter("status"), protocol.AttemptSucceed, protocol.AttemptFail),
 	},
 	{
@@ -274,8 +274,8 @@ var ofLeases = []Mutant{
 	},
 	{
 		Name: "begun-without-looking", What: "a paused worker may create the first attempt of an expired delivery", Caught: "I5",
-		Workload: scenarios.Workload{
-			Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}},
+		Workload: scenarios.Workload{ // the second event moves the cursor, so that the first delivery can go
+			Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Events: 2, Pause: 10 * time.Second, Options: single}},
 		},
 		Faults: []faults.Fault{{
 			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate),

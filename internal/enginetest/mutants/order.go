@@ -16,7 +16,7 @@ import (
 // ofOrder are bugs in ordering, fairness and latency.
 var ofOrder = []Mutant{
 	{
-		Name: "loss-by-error", What: "a handler that returns ErrLeaseLost counts as a lost lease", Caught: "I8",
+		Name: "loss-by-error", What: "a handler that returns ErrLeaseLost counts as a lost lease", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 1, Misleading: true}}),
 		Source: []Rewrite{{
 			`return handler(ctx, event, x.attempt)`,

@@ -204,14 +204,12 @@ var ofOutcomes = []Mutant{
 	{
 		Name: "fenced-out-in-silence",
 		What: "no error reports that a handler has returned too late, and that its outcome does not count", Caught: "I18",
-		Workload: scenarios.Workload{Replicas: 2, StayFor: 5 * time.Minute, Topics: []scenarios.TopicLoad{
-			{Options: unordered, Do: scenarios.Work{Time: 36 * time.Second, Stubborn: true}},
-		}},
+		Workload: scenarios.Workload{Replicas: 2, StayFor: 5 * time.Minute, Topics: []scenarios.TopicLoad{{Options: unordered}}},
 		Source: []Rewrite{{
 			"case err == nil:\n\t\t\treturn lifecycle.Attempt{}, x.fencedOut(status)",
 			`case err == nil: return lifecycle.Attempt{}, nil`,
 		}},
-		Faults: scenarios.SilentHeartbeats(protocol.AttemptHeartbeat, faults.Before, 2*time.Minute),
+		Faults: []faults.Fault{freeze(protocol.AttemptSucceed, 40*time.Second)},
 	},
 	{
 		Name: "headers-lost", What: "a handler does not get the headers that were published", Caught: "I14",

@@ -150,7 +150,7 @@ var ofRetentionFences = []Mutant{
 			Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
 		},
 		Faults: []faults.Fault{inject(faults.VisibilityGap, protocol.Publish, 1, 40*time.Second), stall(protocol.EventRestamp, 30*time.Second)},
-		Source: []Rewrite{{`len(reply.Documents) < len(ids)`, `false`}, ignoreLateNotices}, Seeds: 20,
+		Source: []Rewrite{ignoreMissingEvents, ignoreLateNotices}, Seeds: 20,
 	},
 	{
 		Name: "forgotten-under-successor", What: "history is deleted while a takeover still needs it to tell what is finished",

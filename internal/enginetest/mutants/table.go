@@ -33,6 +33,12 @@ func stall(point store.Point, span time.Duration) faults.Fault {
 	}
 }
 
+func freeze(point store.Point, span time.Duration) faults.Fault {
+	f := stall(point, span)
+	f.Kind = faults.Freeze
+	return f
+}
+
 // retryAtMostOnce retries lost workers under at-most-once, too.
 var retryAtMostOnce = []Rewrite{{
 	`advice := decodeAdvice(failed.Error)`,
@@ -48,6 +54,8 @@ var (
 	noNoticeDelay = Rewrite{`= min(maxNoticeDelay, max(minNoticeDelay, 2*p.noticeDelay))`, `= 0`}
 	// noRescan removes the scan after a lost race for the discovery lease.
 	noRescan = Rewrite{`p.hints.ScanAt = p.Now() + maxNoticeDelay`, `p.hints.ScanAt = 0`}
+	// ignoreMissingEvents lets a slow publication succeed although its events are not stored.
+	ignoreMissingEvents = Rewrite{`len(reply.Documents) < len(ids)`, `false`}
 	// ignoreLateNotices keeps consumers from marking events that the change stream shows late.
 	ignoreLateNotices = Rewrite{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`}
 )

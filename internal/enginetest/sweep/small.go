@@ -58,7 +58,7 @@ func smallLoads(seed uint64) (all []*load) {
 		l.configure(random, pileUps, number, drawnWithSizes)
 		all = append(all, l)
 	}
-	return slices.Concat(all, smallBacklogs(seed), lateLoads(seed))
+	return slices.Concat(all, smallBacklogs(seed), lateLoads(seed), takeoverLoads(seed))
 }
 
 // smallBacklogs combine small sizes with the features of the ordinary loads.
