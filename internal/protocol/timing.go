@@ -10,8 +10,8 @@ const (
 	// VisibilitySeconds is how long cursors stay behind an event's timestamp.
 	VisibilitySeconds = 5
 	// StuckWindow replaces VisibilitySeconds, in elapsed time, while cluster time is ahead of real
-	// time. It exceeds a transaction's default lifetime, since older releases do not check against
-	// it.
+	// time. Publishers check their writes against it, so all releases that share a database must
+	// agree on it.
 	StuckWindow = 2 * time.Minute
 	// DefaultLegacyWindow is the default of engine.Options.LegacyWindow.
 	DefaultLegacyWindow = 10 * time.Minute

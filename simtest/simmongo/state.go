@@ -38,14 +38,13 @@ func (w *run) Records() (records []state.Record, err error) {
 	return records, nil
 }
 
-// withoutAuditStart drops two fields of the engine's subscriptions. The engine writes them at its
-// first audit, so they only say how long a run has lasted.
+// withoutAuditStart drops a field of the engine's subscriptions. The engine writes it at its first
+// audit, so it only says how long a run has lasted.
 func withoutAuditStart(document bson.D) bson.D {
-	isVersion := func(field bson.E) bool { return field.Key == "auditFromVersion" }
-	if !slices.ContainsFunc(document, isVersion) {
+	if !slices.ContainsFunc(document, func(field bson.E) bool { return field.Key == "auditVersion" }) {
 		return document
 	}
-	return slices.DeleteFunc(slices.Clone(document), func(field bson.E) bool { return isVersion(field) || field.Key == "auditFrom" })
+	return slices.DeleteFunc(slices.Clone(document), func(field bson.E) bool { return field.Key == "auditFrom" })
 }
 
 // listIndexes includes those that are still being built, since the server finishes them without

@@ -120,8 +120,7 @@ type Subscription struct {
 // DecodeSubscription decodes a document of the subscriptions collection.
 func DecodeSubscription(stored bson.D) Subscription {
 	s := Subscription{Policy: decodePolicy(stored), Replica: decodeReplicaOptions(stored)}
-	s.Audited = decodeAudited(stored, s.Policy.Version)
-	s.AuditedFrom = cmp.Or(decodeAuditedFrom(stored, s.Policy.Version), s.Audited.Sequence)
+	s.Audited, s.AuditedFrom = decodeAudit(stored, s.Policy.Version)
 	for _, field := range stored {
 		switch field.Key {
 		case "_id":
