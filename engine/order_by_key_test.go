@@ -11,6 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim"
@@ -190,6 +191,31 @@ func TestATakeoverIsRefusedIfAHeadHasFailedAndItsWorkerDied(t *testing.T) {
 		s.wait(10 * time.Second)
 		options := engine.SubscribeOptions{OrderByKey: true, Replaces: "billing"}
 		_, err := jobs.Subscribe(s.ctx, s.engine(quietly("next")), options, ledger.handle)
+		s.wantText("Subscribe", err, "retry or dismiss")
+		s.want("paused", s.statusOf("billing").Paused, false)
+		s.wait(time.Minute)
+		s.want("handled", ledger, "[]")
+	})
+}
+
+func TestATakeoverIsRefusedIfADeliveryFailsJustBeforeTheCopy(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		ledger, old, next := s.ledger(3*time.Second), quietly("billing"), quietly("next")
+		ledger.failing = "a1"
+		ending := s.gate(&old, protocol.DeliveryFail)
+		eng := s.engine(old)
+		s.subscribe(eng, keyOrdered, ledger.handle)
+		s.publishAll(eng, keyed("a1", "a2")...)
+		s.wait(time.Second)
+		next.Store = &slowStore{Store: s.store(), observe: func(c store.Command) {
+			readsDeliveries := c.Point == protocol.SubscriptionHandover && strings.HasSuffix(c.Collection, "deliveries")
+			if readsDeliveries && ending.reached {
+				ending.opened = true
+				s.wait(time.Second)
+			}
+		}}
+		_, err := jobs.Subscribe(s.ctx, s.engine(next), engine.SubscribeOptions{OrderByKey: true, Replaces: "billing"}, ledger.handle)
+		s.want("the delivery has ended during the takeover", ending.opened, true)
 		s.wantText("Subscribe", err, "retry or dismiss")
 		s.wait(time.Minute)
 		s.want("handled", ledger, "[]")

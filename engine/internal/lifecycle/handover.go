@@ -149,3 +149,21 @@ func (p Policy) Unfinished(last Attempt) bool {
 	}
 	return last.LockToken == "" || p.Delivery != AtMostOnce
 }
+
+// AnyIsAboutToFail reports whether one of the pending deliveries has failed for good, and only lacks
+// the writes that say so. found is the result of LastAttempts.
+func (p Policy) AnyIsAboutToFail(pending []Delivery, found []bson.D) bool {
+	last := map[string]bson.D{}
+	for _, stored := range found {
+		last[document.Text(stored, "deliveryId")] = stored
+	}
+	return slices.ContainsFunc(pending, func(d Delivery) bool {
+		attempt := DecodeAttempt(last[d.ID])
+		running := attempt.Status == Pending && attempt.LockedUntil > DecodeNow(last[d.ID])
+		awaitsAttempt := attempt.Number <= d.RetriedAfter
+		if running || awaitsAttempt {
+			return false
+		}
+		return attempt.Status != Success && attempt.ErrorCode != CodeSkipped && !p.Unfinished(attempt)
+	})
+}

@@ -54,9 +54,6 @@ func (r *Registry) takeOver(ctx context.Context, topic, group string, created *l
 	if err := h.awaitIdle(ctx, pollsToObey*oldPoll); err != nil {
 		return err
 	}
-	if err := h.refuseHeldKeys(ctx); err != nil {
-		return err
-	}
 	if _, err := r.confirmStamps(ctx, topic); err != nil { // no skip list hides a marked event
 		return err
 	}
@@ -83,35 +80,48 @@ func (r *Registry) takeOver(ctx context.Context, topic, group string, created *l
 		slices.Reverse(finished) // newest first
 		created.Skipped = append(finished, created.Skipped...)
 	}
-	if err := h.refuseUnfinishedPulse(ctx); err != nil { // Pulse ignores the pause
+	if err := h.refuseWhatStaysBehind(ctx); err != nil {
 		return err
 	}
 	return h.requireStillRetired(ctx)
 }
 
-func (h *handover) refuseUnfinishedPulse(ctx context.Context) error {
-	if h.old.Policy.Retention != 0 { // Pulse has not stored the subscription
-		return nil
+// refuseWhatStaysBehind fails if the old group has work that no takeover can move. It runs before
+// the pause, so that the old group is not stopped in vain. It runs again after the copy, since a
+// handler can fail until then, and Pulse ignores the pause.
+func (h *handover) refuseWhatStaysBehind(ctx context.Context) error {
+	switch {
+	case h.old.Policy.ByKey:
+		return h.refuseHeldKeys(ctx)
+	case h.old.Policy.Retention == 0: // Pulse has stored the subscription
+		return h.refuseNewerPulse(ctx, h.topic, "SubscribeOptions.Replaces", h.group)
 	}
-	return h.refuseNewerPulse(ctx, h.topic, "SubscribeOptions.Replaces", h.group)
+	return nil
 }
 
 // refuseHeldKeys fails if a failure holds an ordering key in the old group. Failures stay behind,
 // so the new group would run the events that wait for them.
+//
+// A delivery is still pending between its last failure and the write that ends it. The pending ones
+// are read first, so one that ends meanwhile is among the failed ones.
 func (h *handover) refuseHeldKeys(ctx context.Context) error {
-	if !h.old.Policy.ByKey {
-		return nil
+	held := h.refuse("a group in which no failure holds an ordering key of topic " + h.topic +
+		"; resume it if it is paused, and retry or dismiss those first")
+	err := h.eachPendingPage(ctx, h.commands, func(pending []lifecycle.Delivery) error {
+		found, err := h.read(ctx, h.commands.LastAttempts(pending))
+		if h.old.Policy.AnyIsAboutToFail(pending, found) {
+			return held
+		}
+		return err
+	})
+	if err != nil {
+		return err
 	}
 	found, err := h.read(ctx, h.commands.FindProgress(h.topic, true))
 	if len(found) > 0 && len(lifecycle.DecodeProgress(found[0]).Failed) > 0 {
-		return h.errHeldKey()
+		return held
 	}
 	return err
-}
-
-func (h *handover) errHeldKey() error {
-	return h.refuse("a group in which no failure holds an ordering key of topic " + h.topic +
-		"; resume it if it is paused, and retry or dismiss those first")
 }
 
 // requireStillRetired fails if an operator has rolled back during the takeover: what it has read
@@ -216,10 +226,7 @@ func (h *handover) retire(ctx context.Context) error {
 			return err
 		}
 		h.old = lifecycle.DecodeSubscription(found[0])
-		if err := h.refuseUnfinishedPulse(ctx); err != nil {
-			return err
-		}
-		if err := h.refuseHeldKeys(ctx); err != nil {
+		if err := h.refuseWhatStaysBehind(ctx); err != nil {
 			return err
 		}
 		switch {
@@ -304,7 +311,7 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (
 		delivery := old[event.ID]
 		event.Inherited = delivery.InheritedFailure(next.Error)
 		at := cmp.Or(next.DueAt, delivery.NotBefore)
-		if delivery.NotBefore == 0 { // an older replica may have ignored the delay
+		if delivery.NotBefore == 0 { // Pulse creates deliveries without their events' delays
 			at = max(at, event.NotBefore)
 		}
 		delete(h.dueDates, event.ID)
@@ -408,8 +415,6 @@ func (h *handover) unfinished(ctx context.Context, deliveries []lifecycle.Delive
 			due[delivery.EventID] = lifecycle.Attempt{DueAt: delivery.UpdatedAt, Error: attempt.Error}
 		case attempt.Number == 0 || h.old.Policy.Unfinished(attempt):
 			due[delivery.EventID] = attempt
-		case delivery.Key.Ordered && attempt.Status != lifecycle.Success && attempt.ErrorCode != lifecycle.CodeSkipped:
-			return nil, h.errHeldKey() // it has failed, and only lacks the write that says so
 		}
 	}
 	return due, err
