@@ -192,7 +192,7 @@ func (c *Client) headsAmong(ctx context.Context, s subscription, deliveries []st
 	query := c.commandsOf(s.Group).HeadsOf(s.Topic, lifecycle.Map(deliveries, func(d storedDelivery) string { return d.key().Name }))
 	query.After = asOf
 	found, err := c.query(ctx, query)
-	heads := lifecycle.DecodeHeads(found).Retried
+	heads := lifecycle.DecodeHeads(found).Pending
 	return slices.DeleteFunc(deliveries, func(d storedDelivery) bool {
 		return !slices.ContainsFunc(heads, func(head lifecycle.Delivery) bool { return head.ID == d.ID })
 	}), err

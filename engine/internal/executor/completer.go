@@ -83,7 +83,7 @@ func (e *Executor) completeBatch(batch []completion) error {
 		e.maintenance.DeliveryEnded(c.delivery)
 	}
 	if err == nil {
-		_, err = e.maintenance.Promote(e.Context, lifecycle.Map(batch, func(c completion) lifecycle.Delivery { return c.delivery }))
+		err = e.maintenance.Promote(e.Context, lifecycle.Map(batch, func(c completion) lifecycle.Delivery { return c.delivery }))
 	}
 	return err
 }

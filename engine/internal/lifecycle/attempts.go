@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -11,23 +12,13 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// CreateFirstAttempts inserts attempt 1 of each delivery, with the ID at the same index.
+// CreateFirstAttempts inserts attempt 1 of each delivery, with the ID at the same index. If now is
+// zero, it dates each attempt like its delivery, so that a repaired one loses no turn.
 func (c *Commands) CreateFirstAttempts(ids []string, deliveries []Delivery, now bson.DateTime) store.Command {
 	documents := make([]bson.D, len(deliveries))
 	for i, delivery := range deliveries {
-		documents[i] = c.newAttempt(ids[i], delivery, 1, now, max(now, delivery.NotBefore))
-	}
-	return store.Command{
-		Point: protocol.AttemptCreate, Kind: store.Insert, Collection: c.History, Documents: documents, Unordered: true,
-	}
-}
-
-// RepairFirstAttempts is CreateFirstAttempts for deliveries that were left without one. It dates
-// each attempt like its delivery.
-func (c *Commands) RepairFirstAttempts(ids []string, deliveries []Delivery) store.Command {
-	documents := make([]bson.D, len(deliveries))
-	for i, d := range deliveries {
-		documents[i] = c.newAttempt(ids[i], d, 1, d.CreatedAt, max(d.CreatedAt, d.NotBefore))
+		created := cmp.Or(now, delivery.CreatedAt)
+		documents[i] = c.newAttempt(ids[i], delivery, 1, created, max(created, delivery.NotBefore))
 	}
 	return store.Command{
 		Point: protocol.AttemptCreate, Kind: store.Insert, Collection: c.History, Documents: documents, Unordered: true,

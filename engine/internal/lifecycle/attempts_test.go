@@ -171,7 +171,7 @@ func TestNewAttempts(t *testing.T) {
 		want    doc
 	}{
 		"first":    {commands.CreateFirstAttempts([]string{"a"}, []Delivery{delayed}, now-9), nil},
-		"repaired": {commands.RepairFirstAttempts([]string{"a"}, []Delivery{delayed}), nil},
+		"repaired": {commands.CreateFirstAttempts([]string{"a"}, []Delivery{delayed}, 0), nil},
 		"retry":    {commands.CreateRetry("a", delivery, failed, 9*time.Millisecond), doc{"attempt": int64(2), "retriedAfter": int64(1)}},
 		"operator": {retry.CreateAttempt(commands.History, "a"), doc{"attempt": int64(2), "retriedAfter": int64(1), "createdAt": now}},
 	} {

@@ -27,8 +27,7 @@
 //
 // Attempts (attempts.go, claims.go, ordering_keys.go):
 //
-//	CreateFirstAttempts   unique            a claimable attempt
-//	RepairFirstAttempts   unique            claimable attempts
+//	CreateFirstAttempts   unique            claimable attempts
 //	CreateRetry           unique            an attempt that becomes claimable
 //	ClaimOldest           claimable         a lease without a worker: it expires, and is reaped
 //	ClaimBatch            claimable         the same, for each attempt

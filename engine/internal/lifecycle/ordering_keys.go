@@ -15,9 +15,10 @@ import (
 // oldest delivery that is pending or has failed. So workers claim as in an unordered topic, and
 // never read what is blocked.
 //
-// A process that has created or ended deliveries then reads the heads of their keys, and creates
-// the first attempts that are missing. Both sides write before they read, so one sees the other.
-// The unique index on attempts removes duplicates.
+// A process that has created or ended deliveries then reads the heads of their keys. The creator
+// gives an attempt to each new delivery that is a head, and the other to each head that it finds.
+// Both write before they read, so one sees the other. The unique index on attempts removes
+// duplicates.
 
 const (
 	// OrderingKey is a field of events, and of the deliveries and attempts of such a group.
@@ -49,46 +50,39 @@ func (k Key) field() bson.D {
 	return bson.D{is(OrderingKey, k.Name)}
 }
 
-// HeadsOf finds the head of each key, and the number of its latest attempt.
+// HeadsOf finds the head of each key. The server seeks from key to key in the index, and so reads
+// one document for each, however long its queue is. It does that only for a sort like the index's,
+// followed by a group that takes nothing but the first document.
 func (c *Commands) HeadsOf(topic string, keys []string) store.Command {
-	queue := bson.D{c.ofGroup, is("topic", topic), is(QueuedKey, present)}
 	return store.Command{
-		Point: protocol.KeyHeads, Kind: store.Aggregate, Collection: c.Subscriptions,
+		Point: protocol.KeyHeads, Kind: store.Aggregate, Collection: c.Deliveries, Hint: IndexKeys,
 		Pipeline: []bson.D{
-			match(c.ofGroup, is("topic", topic)), // one document, which carries the keys
-			{is("$project", bson.D{is("key", literal(array(keys))), withNow})}, {is("$unwind", "$key")},
-			lookup("head", c.Deliveries, "key", QueuedKey, match(queue...), bson.D{is("$sort", byOrderKey)}, limitOne),
-			{is("$unwind", "$head")},
-			lookup("attempts", c.History, "head._id", "deliveryId", bson.D{is("$sort", bson.D{is("attempt", int32(-1))})}, limitOne, bson.D{is("$project", bson.D{is("attempt", int32(1)), is("_id", int32(0))})}),
+			match(c.ofGroup, is("topic", topic), in(QueuedKey, keys)),
+			{is("$sort", append(Ascending(QueuedKey), byOrderKey...))},
+			{is("$group", bson.D{is("_id", "$"+QueuedKey), is("head", bson.D{is("$first", "$$ROOT")})})},
+			{is("$addFields", bson.D{withNow})},
 		},
 	}
 }
 
 // Heads is the result of HeadsOf. A head that has failed holds its key, and is in no list.
 type Heads struct {
-	Now         bson.DateTime
-	Unattempted []Delivery // pending, and without an attempt
-	Retried     []Delivery // pending, and without the attempt that follows an operator's retry
-	Attempted   []Delivery // pending, with their attempts
-	Finished    []Delivery // skipped or dismissed, and still to be dequeued
+	Now      bson.DateTime
+	Pending  []Delivery
+	Finished []Delivery // skipped or dismissed, and still to be dequeued
 }
 
 // DecodeHeads decodes the result of HeadsOf.
 func DecodeHeads(found []bson.D) (h Heads) {
 	for _, key := range found {
 		stored, _ := document.Get(key, "head").(bson.D)
-		attempts := DecodeAttempts(joined(key, "attempts"))
 		h.Now = DecodeNow(key)
 		switch head := DecodeDelivery(stored); {
 		case head.Failed():
 		case head.Status != Pending:
 			h.Finished = append(h.Finished, head)
-		case head.AwaitsRetry(attempts):
-			h.Retried = append(h.Retried, head)
-		case len(attempts) == 0:
-			h.Unattempted = append(h.Unattempted, head)
 		default:
-			h.Attempted = append(h.Attempted, head)
+			h.Pending = append(h.Pending, head)
 		}
 	}
 	return h

@@ -1,9 +1,11 @@
 package maintenance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -14,28 +16,48 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// CreateFirstAttempts creates attempt 1 of new deliveries, and wakes the workers when these are
-// due.
-func (m *Maintenance) CreateFirstAttempts(ctx context.Context, topic *subscription.Topic, deliveries []lifecycle.Delivery,
-	now bson.DateTime) error {
+// Start creates the attempts of deliveries that have none to run, and returns how many. If now is
+// zero, it dates each attempt like its delivery. In a topic that is ordered by key, it starts only
+// the deliveries that are the heads of their keys, and dates their attempts by the database's clock.
+func (m *Maintenance) Start(ctx context.Context, topic *subscription.Topic, deliveries []lifecycle.Delivery,
+	now bson.DateTime) (created int, err error) {
+	if !topic.Policy.ByKey {
+		return m.createFirstAttempts(ctx, topic, deliveries, now)
+	}
+	heads, err := m.headsOf(ctx, topic, keysOf(deliveries))
+	if err != nil {
+		return 0, err
+	}
+	own := lifecycle.DeliveryIDs(deliveries)
+	heads.Pending = slices.DeleteFunc(heads.Pending, func(head lifecycle.Delivery) bool { return !slices.Contains(own, head.ID) })
+	return m.startHeads(ctx, topic, heads)
+}
+
+// createFirstAttempts wakes the workers when the attempts are due. It accepts duplicates.
+func (m *Maintenance) createFirstAttempts(ctx context.Context, topic *subscription.Topic, deliveries []lifecycle.Delivery,
+	now bson.DateTime) (created int, err error) {
 	if len(deliveries) == 0 {
-		return nil
+		return 0, nil
 	}
 	ids := lifecycle.Map(deliveries, func(lifecycle.Delivery) string { return m.Host.NewID() })
 	reply, err := m.Run(ctx, m.Commands.CreateFirstAttempts(ids, deliveries, now))
-	due := int(reply.Inserted)
+	created = int(reply.Inserted)
+	due := created
 	for _, delivery := range deliveries {
-		if delivery.NotBefore > now {
+		if delay := delivery.NotBefore.Time().Sub(cmp.Or(now, delivery.CreatedAt).Time()); delay > 0 {
 			due--
-			m.pollerHints.RetryDueIn(delivery.NotBefore.Time().Sub(now.Time()), topic)
+			m.pollerHints.RetryDueIn(delay, topic)
 		}
 	}
 	m.workerHints.Claimable(topic, due)
-	if err == nil || store.IsDuplicateKey(err) { // reconciliation was faster
-		return nil
+	switch {
+	case store.IsDuplicateKey(err): // another process was faster, and may have left the topic to this one
+		m.workerHints.Wake(topic)
+		return created, nil
+	case err != nil:
+		m.QueueRepair(lifecycle.DeliveryIDs(deliveries)...)
 	}
-	m.QueueRepair(lifecycle.DeliveryIDs(deliveries)...)
-	return err
+	return created, err
 }
 
 // AfterSuccess ends the delivery of a successful attempt, unless it has ended.
@@ -98,8 +120,7 @@ func (m *Maintenance) endDelivery(ctx context.Context, command store.Command) (c
 	delivery := lifecycle.DecodeDelivery(reply.Document)
 	m.Telemetry.DeliveryEnded(ctx, delivery.Topic, delivery.Status)
 	m.DeliveryEnded(delivery)
-	_, err = m.Promote(ctx, []lifecycle.Delivery{delivery})
-	return true, err
+	return true, m.Promote(ctx, []lifecycle.Delivery{delivery})
 }
 
 // DeliveryEnded wakes an ordered topic, whose next delivery can now run.

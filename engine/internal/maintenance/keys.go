@@ -13,44 +13,81 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
-// Promote creates the first attempts that the heads of the deliveries' keys lack. Call it after
-// creating or ending deliveries. It ignores those of topics that are not ordered by key. After an
-// error or a crash, repairKeys finds those heads.
-func (m *Maintenance) Promote(ctx context.Context, deliveries []lifecycle.Delivery) (created bool, err error) {
-	keyed := slices.DeleteFunc(slices.Clone(deliveries), func(d lifecycle.Delivery) bool { return !d.Key.Ordered })
-	for _, ofTopic := range lifecycle.GroupBy(keyed, func(d lifecycle.Delivery) string { return d.Topic }) {
-		keys := lifecycle.Map(ofTopic, func(d lifecycle.Delivery) string { return d.Key.Name })
-		slices.Sort(keys)
-		heads, promoteErr := m.promoteKeys(ctx, m.topics.Find(ofTopic[0].Topic), slices.Compact(keys))
-		created = created || len(heads.Unattempted) > 0
-		err = errors.Join(err, promoteErr)
+// Promote starts the deliveries that follow ended ones in their keys. It ignores topics that are
+// not ordered by key. After an error or a crash, repairKeys finds those heads.
+func (m *Maintenance) Promote(ctx context.Context, ended []lifecycle.Delivery) (err error) {
+	for _, ofTopic := range keyedByTopic(ended) {
+		topic := m.topics.Find(ofTopic[0].Topic)
+		heads, readErr := m.headsOf(ctx, topic, keysOf(ofTopic))
+		_, startErr := m.startHeads(ctx, topic, heads)
+		err = errors.Join(err, readErr, startErr)
 	}
-	return created, err
+	return err
 }
 
-// promoteKeys returns the heads as it has found them.
-func (m *Maintenance) promoteKeys(ctx context.Context, topic *subscription.Topic, keys []string) (lifecycle.Heads, error) {
-	query := m.Commands.HeadsOf(topic.Name, keys)
-	query.After = m.ClusterTime
-	reply, err := m.Run(ctx, query)
-	heads := lifecycle.DecodeHeads(reply.Documents)
-	if len(heads.Finished) > 0 {
+// keyedByTopic groups the deliveries of the topics that are ordered by key.
+func keyedByTopic(deliveries []lifecycle.Delivery) [][]lifecycle.Delivery {
+	keyed := slices.DeleteFunc(slices.Clone(deliveries), func(d lifecycle.Delivery) bool { return !d.Key.Ordered })
+	return lifecycle.GroupBy(keyed, topicOf)
+}
+
+func keysOf(deliveries []lifecycle.Delivery) []string {
+	keys := lifecycle.Map(deliveries, func(d lifecycle.Delivery) string { return d.Key.Name })
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// headsOf reads the heads of the keys, after it has dequeued those that are finished. With an error
+// it returns no head.
+func (m *Maintenance) headsOf(ctx context.Context, topic *subscription.Topic, keys []string) (lifecycle.Heads, error) {
+	for len(keys) > 0 {
+		query := m.Commands.HeadsOf(topic.Name, keys)
+		query.After = m.ClusterTime
+		reply, err := m.Run(ctx, query)
+		if err != nil {
+			return lifecycle.Heads{}, err
+		}
+		heads := lifecycle.DecodeHeads(reply.Documents)
+		if len(heads.Finished) == 0 {
+			return heads, nil
+		}
 		dequeued, err := m.Run(ctx, m.Commands.Dequeue(heads.Finished))
 		if err != nil {
 			return lifecycle.Heads{}, err
 		}
-		if dequeued.Matched > 0 {
-			return m.promoteKeys(ctx, topic, keys)
+		if dequeued.Matched == 0 {
+			return heads, nil
 		}
 	}
-	for _, retried := range heads.Retried {
-		_, retryErr := m.completeOperatorRetry(ctx, retried)
+	return lifecycle.Heads{}, nil
+}
+
+// startHeads creates the attempts of deliveries that have just become heads. It does not ask which
+// exist, since hardly any do, and the unique index refuses those.
+func (m *Maintenance) startHeads(ctx context.Context, topic *subscription.Topic, heads lifecycle.Heads) (created int, err error) {
+	var first []lifecycle.Delivery
+	for _, head := range heads.Pending {
+		if head.RetriedAfter == 0 {
+			first = append(first, head)
+			continue
+		}
+		retried, retryErr := m.completeOperatorRetry(ctx, head)
+		if retried {
+			created++
+		}
 		err = errors.Join(err, retryErr)
 	}
-	if len(heads.Unattempted) == 0 {
-		return heads, err
+	inserted, insertErr := m.createFirstAttempts(ctx, topic, first, heads.Now)
+	return created + inserted, errors.Join(err, insertErr)
+}
+
+// repairHeads makes the writes that the heads of the keys are missing.
+func (m *Maintenance) repairHeads(ctx context.Context, topic *subscription.Topic, keys []string) (findings, error) {
+	heads, err := m.headsOf(ctx, topic, keys)
+	if err != nil {
+		return findings{}, err
 	}
-	return heads, errors.Join(err, m.CreateFirstAttempts(ctx, topic, heads.Unattempted, heads.Now))
+	return m.repairAll(ctx, heads.Pending)
 }
 
 // repairKeys continues the scan of the topics that are ordered by key. It visits only the head of
@@ -79,12 +116,11 @@ func (m *Maintenance) repairKeysOf(ctx context.Context, topic *subscription.Topi
 		m.Sizes.CrossedIf(sizes.KeyPage, topic.Scans.NextKey != "")
 		keys := lifecycle.Map(reply.Documents, func(key bson.D) string { return document.Text(key, "_id") })
 		topic.Scans.NextKey = keys[len(keys)-1] + "\x00" // the next possible key
-		heads, err := m.promoteKeys(ctx, topic, keys)
-		found, repairErr := m.repairAll(ctx, heads.Attempted)
+		found, err := m.repairHeads(ctx, topic, keys)
 		// A delivery that is no longer its key's head may hold an expired lease, and is not seen
 		// here.
-		all = all.merge(found).merge(findings{repaired: err == nil && len(heads.Unattempted) > 0, leased: true, waiting: []string{topic.Name}})
-		if err := errors.Join(err, repairErr); err != nil {
+		all = all.merge(found).merge(findings{leased: true, waiting: []string{topic.Name}})
+		if err != nil {
 			return all, err
 		}
 	}

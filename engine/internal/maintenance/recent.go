@@ -3,6 +3,7 @@ package maintenance
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
@@ -51,8 +52,10 @@ func (m *Maintenance) repairRecent(ctx context.Context) (found findings, err err
 		m.round.graceOver = overdue
 		found, err = m.repairAmong(ctx, changed)
 	}
-	if err == nil {
-		_, err = m.Promote(ctx, ofKeys)
+	for _, ofTopic := range keyedByTopic(ofKeys) {
+		ofHeads, repairErr := m.repairHeads(ctx, m.topics.Find(ofTopic[0].Topic), keysOf(ofTopic))
+		found = found.merge(ofHeads)
+		err = errors.Join(err, repairErr)
 	}
 	if err == nil {
 		m.recent = checked

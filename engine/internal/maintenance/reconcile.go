@@ -10,7 +10,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
-	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
@@ -200,10 +199,9 @@ func (m *Maintenance) repairAll(ctx context.Context, pending []lifecycle.Deliver
 		repaired, repairErr := m.repair(ctx, delivery, attempts[delivery.ID])
 		found.repaired, err = found.repaired || repaired, errors.Join(err, repairErr)
 	}
-	promoted, promoteErr := m.Promote(ctx, unattempted)
-	repaired, repairErr := m.repairFirstAttempts(ctx, slices.DeleteFunc(unattempted, func(d lifecycle.Delivery) bool { return d.Key.Ordered }))
-	found.repaired = found.repaired || repaired || (promoted && promoteErr == nil)
-	return found, errors.Join(err, promoteErr, repairErr)
+	repaired, repairErr := m.repairUnattempted(ctx, unattempted)
+	found.repaired = found.repaired || repaired
+	return found, errors.Join(err, repairErr)
 }
 
 // redate makes attempts due again that the database's clock has stepped back from. found is the
@@ -226,29 +224,26 @@ func (m *Maintenance) redate(ctx context.Context, found []bson.D) error {
 // maxRouterSkew is how far the clocks of a cluster may differ. Attempts just wait that out.
 const maxRouterSkew = time.Second
 
-// repairFirstAttempts sends one command for each topic. A takeover leaves all that it inherits
-// without an attempt, and discovery waits for this pass.
-func (m *Maintenance) repairFirstAttempts(ctx context.Context, deliveries []lifecycle.Delivery) (created bool, err error) {
+// repairUnattempted gives deliveries the attempts that their discovery or a takeover has not.
+func (m *Maintenance) repairUnattempted(ctx context.Context, deliveries []lifecycle.Delivery) (repaired bool, err error) {
 	if len(deliveries) == 0 {
 		return false, nil
 	}
 	if err := m.Indexes.Check(ctx, m.Commands.History); err != nil { // a drop makes all replicas repair at once
 		return false, err
 	}
-	for _, ofTopic := range lifecycle.GroupBy(deliveries, func(d lifecycle.Delivery) string { return d.Topic }) {
-		ids := lifecycle.Map(ofTopic, func(lifecycle.Delivery) string { return m.Host.NewID() })
-		reply, insertErr := m.Run(ctx, m.Commands.RepairFirstAttempts(ids, ofTopic))
-		m.workerHints.Wake(m.topics.Find(ofTopic[0].Topic))
-		for range reply.Inserted {
+	for _, ofTopic := range lifecycle.GroupBy(deliveries, topicOf) {
+		created, startErr := m.Start(ctx, m.topics.Find(ofTopic[0].Topic), ofTopic, 0)
+		for range created {
 			m.Telemetry.Repaired(ctx, ofTopic[0].Topic, "first attempt")
 		}
-		created = created || reply.Inserted > 0
-		if !store.IsDuplicateKey(insertErr) { // another replica was faster
-			err = errors.Join(err, insertErr)
-		}
+		repaired = repaired || created > 0
+		err = errors.Join(err, startErr)
 	}
-	return created, err
+	return repaired, err
 }
+
+func topicOf(d lifecycle.Delivery) string { return d.Topic }
 
 // repair makes the write that a pending delivery is missing, if any. Its attempts are in ascending
 // order. It has at least one, unless an operator has retried it.

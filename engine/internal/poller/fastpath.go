@@ -65,5 +65,6 @@ func (p *port) offer(events []lifecycle.Event, created []lifecycle.Delivery) err
 	p.workerHints.FreeSlots(p.topic, len(created)-offered)
 	// Cluster time may be far ahead of real time.
 	now := min(bson.DateTime(events[0].Sequence.T)*1000, bson.NewDateTimeFromTime(p.Host.Now()))
-	return p.maintenance.CreateFirstAttempts(p.Context, p.topic, created[offered:], now)
+	_, err := p.maintenance.Start(p.Context, p.topic, created[offered:], now)
+	return err
 }

@@ -35,8 +35,8 @@ var ofKeys = []Mutant{
 		Name: "key-tail-promoted", What: "the newest delivery of a key gets the attempt, instead of its head", Caught: "I7",
 		Workload: twoOfOneKey(scenarios.Work{Time: time.Second}),
 		Source: []Rewrite{{
-			`match(queue...), bson.D{is("$sort", byOrderKey)}`,
-			`match(queue...), bson.D{is("$sort", bson.D{is("eventSequence", int32(-1))})}`,
+			`is("head", bson.D{is("$first", "$$ROOT")})`,
+			`is("head", bson.D{is("$last", "$$ROOT")})`,
 		}},
 	},
 	{
