@@ -1,12 +1,12 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
@@ -16,13 +16,21 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-var chaosCommand = &command{
-	use:     "chaos",
-	summary: "Inject faults into real processes",
-	details: `It runs built-in workers, or your service, with real signals and sockets.
+type chaosOptions struct {
+	chaos.Config
+	scenario, variant, report string
+	mutant                    *mutants.Mutant
+}
+
+func (s *chaosOptions) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "chaos",
+		Short: "Inject faults into real processes",
+		Long: `It runs built-in workers, or your service, with real signals and sockets.
 
 Values of --mongodb:
   model               the MongoDB model, in a process of its own
@@ -30,20 +38,19 @@ Values of --mongodb:
   container[=IMAGE]   MongoDB in a container (default mongo:7); needs docker
   env[=NAME]          the URI in FENCEPOST_TEST_MONGODB_URI, or in NAME
   mongodb://...       your replica set; a database is created and dropped`,
-	examples: `  simrun chaos --scenario crash-after-side-effect
+		Example: `  simrun chaos --scenario crash-after-side-effect
   simrun chaos --worker ./billing --publish 'order.created={"number": 1}'`,
-	quiet:     true,
-	graceful:  true,
-	longLived: true,
-	new:       func() action { return &chaosOptions{} },
+		Args:    noArguments,
+		PreRunE: s.check,
+		RunE:    s.run,
+	}
+	f := flagSet{cmd}
+	s.define(f)
+	f.quiet()
+	return cmd
 }
 
-type chaosOptions struct {
-	chaos.Config
-	scenario, variant, report string
-}
-
-func (s *chaosOptions) define(f *flagSet) {
+func (s *chaosOptions) define(f flagSet) {
 	s.Plan = player.Plan{Workers: 4, Duration: 30 * time.Second, Seed: 1}
 	s.MongoDB, s.Save, s.variant = "model", "found", scenarios.DefaultVariant.String()
 	f.text(&s.scenario, "scenario", "NAME", "inject this scenario's fault, not random ones", scenarioNames()...)
@@ -57,7 +64,7 @@ func (s *chaosOptions) define(f *flagSet) {
 	f.toggle(&s.Service.Replace, "replace", "rolling upgrade from the first --worker to the second")
 	f.text(&s.Service.Load, "load", "COMMAND", "program that publishes the load")
 	f.text(&s.Save, "save", "DIR", "folder for the records of failed rounds")
-	f.defineMutant()
+	f.mutant(&s.mutant)
 	f.report(&s.report)
 }
 
@@ -65,7 +72,7 @@ func (s *chaosOptions) define(f *flagSet) {
 var serviceFlags = []string{"publish", "uri-env", "concurrency", "known", "ignore", "url-env", "mock", "allow", "idempotency-header"}
 
 // defineService defines the flags that describe a user's service.
-func defineService(f *flagSet, s *chaos.Config) {
+func defineService(f flagSet, s *chaos.Config) {
 	f.custom("worker", "COMMAND", "", "your service; repeat it to mix versions", func(command string) error {
 		s.Service.Workers = append(s.Service.Workers, command)
 		return notBlank(command, "a shell command that runs your service")
@@ -95,10 +102,10 @@ func defineService(f *flagSet, s *chaos.Config) {
 	})
 }
 
-func (s *chaosOptions) check(c *call) (err error) {
-	s.Again = rerunCommand("chaos", c.line)
-	if c.flags.mutant != nil {
-		s.Mutant = c.flags.mutant.Name
+func (s *chaosOptions) check(cmd *cobra.Command, _ []string) (err error) {
+	s.Again = rerunCommand("chaos", commandLine(cmd))
+	if s.mutant != nil {
+		s.Mutant = s.mutant.Name
 	}
 	if s.Plan.Duration < time.Second {
 		return fmt.Errorf("--duration must be at least 1s, not %v", s.Plan.Duration)
@@ -106,7 +113,7 @@ func (s *chaosOptions) check(c *call) (err error) {
 	if err := chaos.CheckMongoDB(s.MongoDB); err != nil {
 		return err
 	}
-	given := c.flags.Changed
+	given := cmd.Flags().Changed
 	if err := s.checkService(given); err != nil {
 		return err
 	}
@@ -167,24 +174,26 @@ func notBlank(text, expected string) error {
 	return nil
 }
 
-func (s *chaosOptions) run(ctx context.Context, c *call) error {
-	report, err := s.Run(ctx, c.out)
+func (s *chaosOptions) run(cmd *cobra.Command, _ []string) error {
+	ctx, stop := untilStopped(cmd.Context())
+	defer stop()
+	report, err := s.Run(ctx, cmd.OutOrStdout())
 	if err != nil {
 		return err
 	}
 	if s.report != "" {
-		err = errors.Join(report.Write(s.report), campaign.PrintReportFiles(c.out, s.report))
+		err = errors.Join(report.Write(s.report), campaign.PrintReportFiles(cmd.OutOrStdout(), s.report))
 	}
 	return verdict(report.Holds(), err)
 }
 
-var workCommand = &command{use: "work", args: anyOperands, longLived: true, new: withoutFlags(work).new}
+func workCommand() *cobra.Command { return &cobra.Command{Use: "work", Hidden: true, RunE: work} }
 
 // work is the main function of a worker process.
-func work(_ context.Context, c *call) error {
+func work(_ *cobra.Command, args []string) error {
 	bug := scenarios.Bug{}
-	if len(c.args) > 0 {
-		mutant, err := lookupMutant(c.args[0])
+	if len(args) > 0 {
+		mutant, err := lookupMutant(args[0])
 		if err != nil {
 			return err
 		}

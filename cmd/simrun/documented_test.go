@@ -92,14 +92,15 @@ func TestShellCompletesScenarioNames(t *testing.T) {
 }
 
 // parseLine checks a command line without running it.
-func parseLine(words []string) (err error) {
-	words = commandFirst(words)
-	if cmd := findCommand(words); cmd.name() != words[0] {
-		err = errors.New("there is no such command")
-	} else if !cmd.raw {
-		_, err = parse[action](cmd, words[1:])
+func parseLine(words []string) error {
+	cmd, line, err := newRoot().Find(commandFirst(words))
+	switch {
+	case err != nil || !cmd.HasParent():
+		return errors.New("there is no such command")
+	case cmd.DisableFlagParsing:
+		return nil
 	}
-	return err
+	return parse(cmd, line)
 }
 
 func TestEveryFaultIsDocumented(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
@@ -16,15 +17,23 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
 )
 
-var exploreCommand = &command{
-	use:     "explore",
-	summary: "Search for runs that violate an invariant",
-	details: strategyHelp(),
-	examples: `  simrun explore --budget 60s
+type exploreOptions struct{ campaign.Search }
+
+func (o *exploreOptions) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "explore",
+		Short: "Search for runs that violate an invariant",
+		Long:  strategyHelp(),
+		Example: `  simrun explore --budget 60s
   simrun explore --strategy pct --runs 1000 --shard 0/4 > 0.json`,
-	quiet:    true,
-	graceful: true,
-	new:      func() action { return &exploreOptions{} },
+		Args:    noArguments,
+		PreRunE: o.check,
+		RunE:    o.run,
+	}
+	f := flagSet{cmd}
+	o.define(f)
+	f.quiet()
+	return cmd
 }
 
 func strategyHelp() string {
@@ -35,9 +44,7 @@ func strategyHelp() string {
 	return help + fmt.Sprintf("  %-11s the same as crashes\n", "exhaustive")
 }
 
-type exploreOptions struct{ campaign.Search }
-
-func (o *exploreOptions) define(f *flagSet) {
+func (o *exploreOptions) define(f flagSet) {
 	o.Search = campaign.Search{Strategy: "random", Runs: 10000, Preemptions: 1, Seed: 1, Save: "found"}
 	o.Limits.Failures = 20 // further ones are mostly duplicates
 	f.text(&o.Strategy, "strategy", "S", "search strategy", campaign.Strategies.Names()...)
@@ -49,36 +56,28 @@ func (o *exploreOptions) define(f *flagSet) {
 	f.custom("shard", "I/N", "", `run part I (from 0) of N, and print it for "simrun merge"`, o.SetShard)
 	f.text(&o.Save, "save", "DIR", "folder for failing runs")
 	f.text(&o.Assertions, "assertions", "FILE", "write assertions in the Antithesis SDK's format")
-	f.defineMutant()
+	f.mutant(&o.Mutant)
 	f.json(&o.JSON)
 	f.report(&o.Report)
 }
 
-func (o *exploreOptions) check(c *call) error {
-	o.Mutant = c.flags.mutant
+func (o *exploreOptions) check(_ *cobra.Command, _ []string) error {
 	return o.Check()
 }
 
-func (o *exploreOptions) run(ctx context.Context, c *call) error {
-	context.AfterFunc(ctx, c.stop) // a second Ctrl-C does not wait for shrinking
+func (o *exploreOptions) run(cmd *cobra.Command, _ []string) error {
+	ctx, stop := untilStopped(cmd.Context())
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second Ctrl-C does not wait for shrinking
 	if o.Shard.Of > 0 {
-		return verdict(o.RunShard(ctx, c.line, c.out, c.stderr))
+		return verdict(o.RunShard(ctx, commandLine(cmd), cmd.OutOrStdout(), cmd.ErrOrStderr()))
 	}
-	return verdict(o.Run(ctx, c.out, c.stderr))
+	return verdict(o.Run(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr()))
 }
 
 func parseExplore(line []string) (*campaign.Search, error) {
-	o, err := parse[*exploreOptions](exploreCommand, line)
-	return &o.Search, err
-}
-
-var mergeCommand = &command{
-	use:      "merge FILE...",
-	summary:  "Combine the shards of a search",
-	examples: `  simrun merge 0.json 1.json --report out`,
-	args:     operands{1, math.MaxInt, "the files that explore or stress has written with --shard"},
-	quiet:    true,
-	new:      func() action { return &mergeOptions{} },
+	var o exploreOptions
+	return &o.Search, parse(o.command(), line)
 }
 
 type mergeOptions struct {
@@ -86,28 +85,38 @@ type mergeOptions struct {
 	patches string
 }
 
-func (o *mergeOptions) define(f *flagSet) {
+func (o *mergeOptions) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "merge FILE...",
+		Short:   "Combine the shards of a search",
+		Example: `  simrun merge 0.json 1.json --report out`,
+		Args:    takes(1, math.MaxInt, "the files that explore or stress has written with --shard"),
+		RunE:    o.run,
+	}
+	f := flagSet{cmd}
 	o.explore.define(f)
-	f.VisitAll(func(flag *pflag.Flag) { // the others come from the files
+	f.Flags().VisitAll(func(flag *pflag.Flag) { // the others come from the files
 		flag.Hidden = !slices.Contains([]string{"save", "assertions", "json", "report"}, flag.Name)
 	})
 	f.text(&o.patches, "patches", "FOLDER", "for stress: write a reproducer for each cause")
+	f.quiet()
+	return cmd
 }
 
-func (o *mergeOptions) run(ctx context.Context, c *call) error {
-	files, err := textfile.ReadAll(c.args, textfile.Recording)
+func (o *mergeOptions) run(cmd *cobra.Command, args []string) error {
+	files, err := textfile.ReadAll(args, textfile.Recording)
 	if err != nil {
 		return err
 	}
 	if stress.IsShard(files[0]) {
-		return mergeStress(c, files, stressOutput{json: o.explore.JSON}, o.explore.Report, o.patches)
+		return mergeStress(cmd, files, stressOutput{json: o.explore.JSON}, o.explore.Report, o.patches)
 	}
 	shards, err := campaign.ParseShards(files)
 	if err != nil {
 		return err
 	}
 	line := slices.Clone(shards[0].Args)
-	c.flags.VisitAll(func(flag *pflag.Flag) {
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		if flag.Changed {
 			line = append(line, "--"+flag.Name+"="+flag.Value.String())
 		}
@@ -117,19 +126,20 @@ func (o *mergeOptions) run(ctx context.Context, c *call) error {
 		return err
 	}
 	if search.Mutant != nil && !planting.Here(search.Mutant) {
-		return delegateMerge(c, search, files)
+		return delegateMerge(cmd, search, files)
 	}
 	search.Merge(shards)
-	return verdict(search.Run(ctx, c.out, c.stderr))
+	return verdict(search.Run(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr()))
 }
 
 // delegateMerge gives the mutant's program a copy of each shard that has come from a pipe.
-func delegateMerge(c *call, search *campaign.Search, files []textfile.File) error {
+func delegateMerge(cmd *cobra.Command, search *campaign.Search, files []textfile.File) error {
 	folder, err := os.MkdirTemp("", "fencepost-shards-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(folder)
+	line := slices.Clone(commandLine(cmd))
 	for i, file := range files {
 		if info, err := os.Stat(file.Path); err == nil && info.Mode().IsRegular() {
 			continue
@@ -138,7 +148,7 @@ func delegateMerge(c *call, search *campaign.Search, files []textfile.File) erro
 		if err := os.WriteFile(copied, []byte(file.Text), 0o600); err != nil {
 			return err
 		}
-		c.line[slices.Index(c.line, file.Path)] = copied
+		line[slices.Index(line, file.Path)] = copied
 	}
-	return c.delegate(search.Mutant)
+	return delegate(cmd, line, search.Mutant)
 }

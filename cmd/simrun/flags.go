@@ -1,10 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
 )
 
 // maxRuns limits the runs of one command; more would not fit in memory.
@@ -20,17 +21,7 @@ const maxRuns = 1_000_000
 
 // flagSet defines flags whose errors say what is allowed. A flag's default is the value that its
 // variable has when it is defined.
-type flagSet struct {
-	*pflag.FlagSet
-	choices map[string][]string // for completion
-	mutant  *mutants.Mutant     // of --mutant
-}
-
-func newFlagSet() *flagSet {
-	set := pflag.NewFlagSet("simrun", pflag.ContinueOnError)
-	set.SetOutput(io.Discard)
-	return &flagSet{FlagSet: set, choices: map[string][]string{}}
-}
+type flagSet struct{ *cobra.Command }
 
 // checkedValue is a pflag.Value that remembers its text.
 type checkedValue struct {
@@ -46,21 +37,26 @@ func (v *checkedValue) Set(text string) error {
 }
 
 // custom defines a flag whose value is called kind in the help.
-func (f *flagSet) custom(name, kind, initial, usage string, set func(string) error) {
-	f.Var(&checkedValue{initial, kind, set}, name, usage)
+func (f flagSet) custom(name, kind, initial, usage string, set func(string) error) {
+	f.Flags().Var(&checkedValue{initial, kind, set}, name, usage)
 }
 
-func (f *flagSet) text(value *string, name, kind, usage string, choices ...string) {
-	if len(choices) > 0 {
-		f.choices[name] = choices
-	}
+func (f flagSet) text(value *string, name, kind, usage string, choices ...string) {
 	f.custom(name, kind, *value, usage, func(text string) error {
 		*value = text
 		return nil
 	})
+	if len(choices) > 0 {
+		f.complete(name, choices)
+	}
 }
 
-func (f *flagSet) number(value *int, name string, low, high int, usage string) {
+// complete lets a shell offer the values of a flag.
+func (f flagSet) complete(name string, choices []string) {
+	cobra.CheckErr(f.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp)))
+}
+
+func (f flagSet) number(value *int, name string, low, high int, usage string) {
 	f.custom(name, "N", strconv.Itoa(*value), usage, func(text string) (err error) {
 		if *value, err = strconv.Atoi(text); err != nil || *value < low || *value > high {
 			return fmt.Errorf("must be a whole number from %d to %d", low, high)
@@ -69,7 +65,7 @@ func (f *flagSet) number(value *int, name string, low, high int, usage string) {
 	})
 }
 
-func (f *flagSet) seed(value *uint64, usage string) {
+func (f flagSet) seed(value *uint64, usage string) {
 	f.custom("seed", "N", fmt.Sprint(*value), usage, func(text string) (err error) {
 		if *value, err = strconv.ParseUint(text, 10, 64); err != nil {
 			return errors.New("must be a whole number from 0 to 18446744073709551615")
@@ -78,7 +74,7 @@ func (f *flagSet) seed(value *uint64, usage string) {
 	})
 }
 
-func (f *flagSet) duration(value *time.Duration, name, usage string) {
+func (f flagSet) duration(value *time.Duration, name, usage string) {
 	initial := strings.TrimPrefix(value.String(), "0s")
 	f.custom(name, "D", initial, usage, func(text string) (err error) {
 		if *value, err = time.ParseDuration(text); err != nil || *value <= 0 {
@@ -88,19 +84,20 @@ func (f *flagSet) duration(value *time.Duration, name, usage string) {
 	})
 }
 
-func (f *flagSet) toggle(value *bool, name, usage string) {
+func (f flagSet) toggle(value *bool, name, usage string) {
 	f.custom(name, "bool", strconv.FormatBool(*value), usage, func(text string) (err error) {
 		if *value, err = strconv.ParseBool(text); err != nil {
 			return errors.New("must be true or false")
 		}
 		return nil
 	})
-	f.Lookup(name).NoOptDefVal = "true"
+	f.Flags().Lookup(name).NoOptDefVal = "true"
 }
 
-func (f *flagSet) json(value *bool) { f.toggle(value, "json", "print the result as JSON") }
+func (f flagSet) json(value *bool) { f.toggle(value, "json", "print the result as JSON") }
 
-func (f *flagSet) report(folder *string) {
+// report defines --report. The command creates the folder first, to fail before a long run.
+func (f flagSet) report(folder *string) {
 	const usage = "write HTML, JUnit, SARIF, JSON, CSV and Markdown reports"
 	f.custom("report", "DIR", "", usage, func(path string) error {
 		if *folder = path; path == "" {
@@ -108,41 +105,63 @@ func (f *flagSet) report(folder *string) {
 		}
 		return nil
 	})
+	run := f.RunE
+	f.RunE = func(cmd *cobra.Command, args []string) error {
+		if *folder != "" {
+			if err := os.MkdirAll(*folder, 0o777); err != nil {
+				return fmt.Errorf("--report %s: %w", *folder, err)
+			}
+		}
+		return run(cmd, args)
+	}
 }
 
-// defineMutant defines --mutant.
-func (f *flagSet) defineMutant() {
-	f.choices["mutant"] = mutants.Names()
+// mutant defines --mutant. If this build lacks the mutant, the command runs in one that has it.
+func (f flagSet) mutant(mutant **mutants.Mutant) {
 	f.custom("mutant", "NAME", "", `enable a known bug; see "simrun mutants"`, func(name string) (err error) {
-		f.mutant, err = lookupMutant(name)
+		*mutant, err = lookupMutant(name)
 		return err
 	})
+	f.complete("mutant", mutants.Names())
+	run := f.RunE
+	f.RunE = func(cmd *cobra.Command, args []string) error {
+		if *mutant != nil && !planting.Here(*mutant) {
+			return delegate(cmd, commandLine(cmd), *mutant)
+		}
+		return run(cmd, args)
+	}
 }
 
-// doubleDashes rewrites -flag as --flag, and leaves the values of flags alone.
-func (f *flagSet) doubleDashes(args []string) []string {
-	args = slices.Clone(args)
-	for i := 0; i < len(args) && args[i] != "--"; i++ {
-		if len(args[i]) <= 2 || args[i][0] != '-' {
-			continue
+// quiet defines --quiet. Call it last, so that it also holds back what the other flags print.
+func (f flagSet) quiet() {
+	var quiet bool
+	f.toggle(&quiet, "quiet", "print nothing unless a check fails")
+	run := f.RunE
+	f.RunE = func(cmd *cobra.Command, args []string) error {
+		if !quiet {
+			return run(cmd, args)
 		}
-		name := strings.TrimPrefix(args[i][1:], "-")
-		args[i] = "--" + name
-		if flag := f.Lookup(name); flag != nil && flag.NoOptDefVal == "" {
-			i++
+		out, stderr := cmd.OutOrStdout(), cmd.ErrOrStderr()
+		var heldOut, heldStderr bytes.Buffer
+		cmd.SetOut(&heldOut)
+		cmd.SetErr(&heldStderr)
+		err := run(cmd, args)
+		if err != nil {
+			_, _ = heldStderr.WriteTo(stderr)
+			_, _ = heldOut.WriteTo(out)
 		}
+		return err
 	}
-	return args
 }
 
 // explain rewords an error of pflag.
-func (f *flagSet) explain(err error) error {
+func explain(cmd *cobra.Command, err error) error {
 	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		return fmt.Errorf("--%s %q: %w", invalid.GetFlag().Name, invalid.GetValue(), invalid.Unwrap())
 	}
 	if missing, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		var names []string
-		f.VisitAll(func(flag *pflag.Flag) { names = append(names, "--"+flag.Name) })
+		cmd.Flags().VisitAll(func(flag *pflag.Flag) { names = append(names, "--"+flag.Name) })
 		return fmt.Errorf("%w%s", err, suggestion("--"+missing.GetSpecifiedName(), names))
 	}
 	return err

@@ -2,12 +2,13 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
@@ -17,10 +18,19 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
-var gateCommand = &command{
-	use:     "gate [FILE]",
-	summary: "Run the checks in fencepost.yaml, for CI",
-	details: `Exit status: 0 passed, 1 failed, 2 could not run.
+type gateOptions struct {
+	init   bool
+	strict bool
+	report string
+	// deployedFrom replaces servicetest.Service.DeployedFrom.
+	deployedFrom string
+}
+
+func (o *gateOptions) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "gate [FILE]",
+		Short: "Run the checks in fencepost.yaml, for CI",
+		Long: `Exit status: 0 passed, 1 failed, 2 could not run.
 
 Each section of the file runs one command, and its keys are that command's
 flags. The last three sections check Fencepost's own engine.
@@ -43,36 +53,29 @@ The keys report and strict stand outside the sections. exercised is the minimum
 number of runs that exercise each invariant: one number, or a mapping like
 {all: 1, I3: 100}. A list of one value needs no brackets. The file may have
 1 MiB, and 1,000 items in a list.`,
-	examples: `  simrun gate --init
+		Example: `  simrun gate --init
   simrun gate --report out`,
-	args:     operands{0, 1, "one file"},
-	quiet:    true,
-	graceful: true,
-	new:      func() action { return &gateOptions{} },
-}
-
-type gateOptions struct {
-	init   bool
-	strict bool
-	report string
-	// deployedFrom replaces servicetest.Service.DeployedFrom.
-	deployedFrom string
-}
-
-func (o *gateOptions) define(f *flagSet) {
+		Args: takes(0, 1, "one file"),
+		RunE: o.run,
+	}
+	f := flagSet{cmd}
 	f.toggle(&o.init, "init", "write a commented gate file")
 	f.toggle(&o.strict, "strict", "fail on anything incomplete or skipped")
 	f.text(&o.deployedFrom, "deployed-from", "revision", "the commit in production, for tests that set DeployedFrom")
 	f.report(&o.report)
+	f.quiet()
+	return cmd
 }
 
-func (o *gateOptions) run(ctx context.Context, c *call) error {
-	path := c.operand(gate.DefaultFile)
+func (o *gateOptions) run(cmd *cobra.Command, args []string) error {
+	ctx, stop := untilStopped(cmd.Context())
+	defer stop()
+	path := operand(args, gate.DefaultFile)
 	if o.init {
 		if err := gate.Init(path); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(c.out, "%s is written. Review it, then run: %s\n", path, shell.Simrun("gate", path))
+		_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s is written. Review it, then run: %s\n", path, shell.Simrun("gate", path))
 		return err
 	}
 	g, err := gate.Read(path, gateCommands)
@@ -85,29 +88,30 @@ func (o *gateOptions) run(ctx context.Context, c *call) error {
 			return err
 		}
 	}
-	return verdict(g.Run(ctx, c.out, c.stderr))
+	return verdict(g.Run(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr()))
 }
 
 var gateCommands = gate.Commands{
 	Search: parseExplore,
 	Scenario: func(line []string) (*campaign.Scenario, error) {
-		o, err := parse[*scenarioOptions](scenarioCommand, line)
-		return &o.Scenario, err
+		var o scenarioOptions
+		return &o.Scenario, parse(o.command(), line)
 	},
 	Stress: func(line []string) (*stress.Config, error) {
-		o, err := parse[*stressOptions](stressCommand, joinPairs(line))
-		return &o.Config, err
+		var o stressOptions
+		return &o.Config, parse(o.command(), joinPairs(line))
 	},
 	Table: func(line []string) (*chaos.Table, error) {
-		o, err := parse[*tableOptions](tableCommand, joinPairs(line))
+		var o tableOptions
+		err := parse(o.command(), joinPairs(line))
 		if err == nil && o.real.MongoDB == "" {
 			err = errors.New("a table of the gate runs real processes; give it worker or mongodb")
 		}
 		return &o.real, err
 	},
 	Chaos: func(line []string) (*chaos.Config, error) {
-		o, err := parse[*chaosOptions](chaosCommand, joinPairs(line))
-		return &o.Config, err
+		var o chaosOptions
+		return &o.Config, parse(o.command(), joinPairs(line))
 	},
 }
 

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
@@ -24,35 +25,14 @@ const (
 	exitUsage    = 2 // also for an unreadable file or a port in use
 )
 
-// commandGroup is a section of the help.
-type commandGroup struct {
-	title    string
-	commands []*command
-}
-
-var commandGroups = []commandGroup{
-	{"For your code:", []*command{
-		stressCommand, initCommand, testCommand, gateCommand, chaosCommand, serveCommand, mutateCommand,
-	}},
-	{"For Fencepost's engine:", []*command{
-		listCommand, tableCommand, scenarioCommand, exploreCommand, mutantsCommand, museumCommand, selfcheckCommand,
-	}},
-	{"Reports:", []*command{mergeCommand, replayCommand, viewCommand, reportCommand}},
-}
-
-// commands are all subcommands, in the order of the help. The last four are hidden.
-var commands = append(groupedCommands(), versionCommand, workCommand, modelCommand, mutantChildCommand, selfcheckChildCommand)
-
-func groupedCommands() []*command {
-	var all []*command
-	for _, group := range commandGroups {
-		all = append(all, group.commands...)
-	}
-	return all
+// isLongLived reports whether a command runs for long in little memory, and so needs the usual
+// garbage collection.
+func isLongLived(args []string) bool {
+	return len(args) > 0 && slices.Contains([]string{"stress", "chaos", "table", "serve", "model", "work"}, args[0])
 }
 
 func main() {
-	if !findCommand(os.Args[1:]).longLived {
+	if !isLongLived(os.Args[1:]) {
 		gcpolicy.CollectSeldom()
 	}
 	out := terminal.Decorate(os.Stdout)

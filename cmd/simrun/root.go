@@ -1,17 +1,23 @@
 package main
 
+// The tree of commands, and its help.
+
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 )
 
 func init() { cobra.EnableCommandSorting = false }
+
+const helpTemplate = `{{.Short}}.
+
+{{with .Long}}{{trimTrailingWhitespaces .}}
+
+{{end}}{{.UsageString}}`
 
 const usageTemplate = `Usage: {{.UseLine}}
 {{- if .HasAvailableSubCommands}}
@@ -36,35 +42,50 @@ Flags:
 {{.LocalFlags.FlagUsagesWrapped 80 | trimTrailingWhitespaces}}{{end}}
 `
 
-// execute runs a command line.
-func execute(ctx context.Context, args []string, out, stderr io.Writer) error {
-	args = commandFirst(args)
+func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "simrun COMMAND, or simrun --scenario NAME",
-		Short:         "Deterministic simulation testing and fault injection for Go.",
+		Short:         "Deterministic simulation testing and fault injection for Go",
 		SilenceErrors: true, SilenceUsage: true, DisableFlagsInUseLine: true,
 		RunE: showHelpAndFail,
 	}
+	root.SetHelpTemplate(helpTemplate)
+	root.SetUsageTemplate(usageTemplate)
+	group := func(title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title})
+		for _, cmd := range commands {
+			cmd.GroupID = title
+		}
+		root.AddCommand(commands...)
+	}
+	group("For your code:",
+		new(stressOptions).command(), initCommand(), testCommand(), new(gateOptions).command(),
+		new(chaosOptions).command(), new(serveOptions).command(), new(mutateOptions).command())
+	group("For Fencepost's engine:",
+		listCommand(), new(tableOptions).command(), new(scenarioOptions).command(), new(exploreOptions).command(),
+		new(mutantsOptions).command(), new(museumOptions).command(), new(selfcheckOptions).command())
+	group("Reports:",
+		new(mergeOptions).command(), new(replayOptions).command(), new(viewOptions).command(), new(reportOptions).command())
+	root.AddCommand(versionCommand(), workCommand(), modelCommand(), mutantChildCommand(), selfcheckChildCommand())
+	for _, cmd := range root.Commands() {
+		cmd.Args = withUsageHint(cmd.Args)
+		cmd.PreRunE = withUsageHint(cmd.PreRunE)
+		cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageError(cmd, explain(cmd, err)) })
+	}
+	return root
+}
+
+// execute runs a command line.
+func execute(ctx context.Context, args []string, out, stderr io.Writer) error {
+	root := newRoot()
 	root.SetOut(out)
 	root.SetErr(stderr)
-	root.SetUsageTemplate(usageTemplate)
-	titles := map[*command]string{}
-	for _, group := range commandGroups {
-		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
-		for _, cmd := range group.commands {
-			titles[cmd] = group.title
+	args = commandFirst(args)
+	if cmd, _, err := root.Find(args); err == nil && cmd != root {
+		ctx = withCommandLine(ctx, args[1:])
+		if !cmd.DisableFlagParsing {
+			args = doubleDashes(cmd, args)
 		}
-	}
-	for _, cmd := range commands {
-		c := cmd.newCall()
-		if len(args) > 0 && args[0] == cmd.name() {
-			if c.line = args[1:]; !cmd.raw {
-				args = c.flags.doubleDashes(args)
-			}
-		}
-		subcommand := c.cobra()
-		subcommand.GroupID = titles[cmd]
-		root.AddCommand(subcommand)
 	}
 	// Unlike cobra's defaults, an unknown shell or help topic is an error.
 	root.InitDefaultCompletionCmd()
@@ -83,49 +104,19 @@ func showHelpAndFail(cmd *cobra.Command, _ []string) error {
 	return errors.Join(cmd.Help(), errors.New("a command is missing"))
 }
 
-// commandFirst rewrites a line that begins with a flag: "--scenario X" means "run --scenario X".
-func commandFirst(args []string) []string {
-	if len(args) == 0 {
-		return args
+// withUsageHint makes the error of a check, which may be nil, point to the command's help.
+func withUsageHint(check cobra.PositionalArgs) cobra.PositionalArgs {
+	if check == nil {
+		return nil
 	}
-	switch first := strings.TrimLeft(args[0], "-"); {
-	case first == cobra.ShellCompRequestCmd || first == cobra.ShellCompNoDescRequestCmd:
-		return slices.Concat(args[:1], commandFirst(args[1:]))
-	case first == "help" && len(args) > 1 && args[1] == "--scenario":
-		return []string{"help", scenarioCommand.name()}
-	case first == args[0]:
-		return args
-	case first == "h" || first == "help":
-		return []string{"--help"}
-	case first == "quiet" && len(args) > 1 && !strings.HasPrefix(args[1], "-"):
-		return slices.Concat(args[1:2], args[:1], args[2:])
+	return func(cmd *cobra.Command, args []string) error {
+		if err := check(cmd, args); err != nil {
+			return usageError(cmd, err)
+		}
+		return nil
 	}
-	return append([]string{scenarioCommand.name()}, args...)
 }
 
-func (c *call) cobra() *cobra.Command {
-	withHint := func(err error) error {
-		return fmt.Errorf("%w\nFor usage: simrun help %s", err, c.command.name())
-	}
-	cmd := &cobra.Command{
-		Use: c.command.use, Short: c.command.summary, Example: c.command.examples,
-		Long:   c.command.summary + ".\n\n" + c.command.details,
-		Hidden: c.command.summary == "", DisableFlagParsing: c.command.raw,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if c.command.raw && len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
-				return cmd.Help()
-			}
-			if err := c.check(args); err != nil {
-				return withHint(err)
-			}
-			return c.run(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr())
-		},
-	}
-	cmd.Flags().AddFlagSet(c.flags.FlagSet)
-	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return withHint(c.flags.explain(err)) })
-	for name, values := range c.flags.choices {
-		complete := cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)
-		cobra.CheckErr(cmd.RegisterFlagCompletionFunc(name, complete))
-	}
-	return cmd
+func usageError(cmd *cobra.Command, err error) error {
+	return fmt.Errorf("%w\nFor usage: simrun help %s", err, cmd.Name())
 }

@@ -1,26 +1,30 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"math"
 	"os"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-var listCommand = &command{
-	use:      "list",
-	summary:  "List the engine's scenarios",
-	examples: `  simrun list`,
-	new:      withoutFlags(list).new,
+func listCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "List the engine's scenarios",
+		Example: `  simrun list`,
+		Args:    noArguments,
+		RunE:    list,
+	}
 }
 
-func list(_ context.Context, c *call) error {
+func list(cmd *cobra.Command, _ []string) error {
 	var b strings.Builder
 	for _, s := range scenarios.All {
 		fmt.Fprintf(&b, "%-28s %s\n", s.Name, s.Title)
@@ -29,18 +33,8 @@ func list(_ context.Context, c *call) error {
 	for _, v := range scenarios.Variants() {
 		fmt.Fprintf(&b, "  %s\n", v)
 	}
-	_, err := io.WriteString(c.out, b.String())
+	_, err := io.WriteString(cmd.OutOrStdout(), b.String())
 	return err
-}
-
-var scenarioCommand = &command{
-	use:     "run --scenario NAME",
-	summary: "Simulate a scenario and check the invariants",
-	details: `The word "run" is optional. The same seed always gives the same run.`,
-	examples: `  simrun --scenario crash-after-side-effect
-  simrun --scenario failover --variant all --runs 100`,
-	quiet: true,
-	new:   func() action { return &scenarioOptions{} },
 }
 
 type scenarioOptions struct {
@@ -48,7 +42,24 @@ type scenarioOptions struct {
 	name, variant, guard, through string
 }
 
-func (o *scenarioOptions) define(f *flagSet) {
+func (o *scenarioOptions) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "run --scenario NAME",
+		Short: "Simulate a scenario and check the invariants",
+		Long:  `The word "run" is optional. The same seed always gives the same run.`,
+		Example: `  simrun --scenario crash-after-side-effect
+  simrun --scenario failover --variant all --runs 100`,
+		Args:    noArguments,
+		PreRunE: o.check,
+		RunE:    o.run,
+	}
+	f := flagSet{cmd}
+	o.define(f)
+	f.quiet()
+	return cmd
+}
+
+func (o *scenarioOptions) define(f flagSet) {
 	o.Seed, o.Runs, o.variant, o.through = 1, 1, scenarios.DefaultVariant.String(), "model"
 	f.text(&o.name, "scenario", "NAME", `see "simrun list"`, scenarioNames()...)
 	f.text(&o.variant, "variant", "V", `a configuration from "simrun list", or all`)
@@ -65,11 +76,11 @@ func (o *scenarioOptions) define(f *flagSet) {
 	f.report(&o.Report)
 }
 
-func (o *scenarioOptions) run(_ context.Context, c *call) error {
-	return verdict(o.Run(c.out, c.stderr))
+func (o *scenarioOptions) run(cmd *cobra.Command, _ []string) error {
+	return verdict(o.Run(cmd.OutOrStdout(), cmd.ErrOrStderr()))
 }
 
-func (o *scenarioOptions) check(*call) (err error) {
+func (o *scenarioOptions) check(_ *cobra.Command, _ []string) (err error) {
 	r := &o.Scenario
 	if r.Scenario, err = scenarios.Lookup(o.name); err != nil {
 		if hint := suggestion(o.name, scenarioNames()); hint != "" {

@@ -1,20 +1,11 @@
 package main
 
 import (
-	"context"
+	"github.com/spf13/cobra"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
-
-var selfcheckCommand = &command{
-	use:      "selfcheck",
-	summary:  "Check that the simulation is deterministic",
-	details:  `The same random runs must give the same journals in different processes.`,
-	examples: `  simrun selfcheck --runs 30 --with ./simrun-race`,
-	quiet:    true,
-	new:      func() action { return &selfcheckOptions{runs: 200, seed: 1} },
-}
 
 type selfcheckOptions struct {
 	runs int
@@ -22,22 +13,36 @@ type selfcheckOptions struct {
 	with string
 }
 
-func (o *selfcheckOptions) define(f *flagSet) {
+func (o *selfcheckOptions) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "selfcheck",
+		Short:   "Check that the simulation is deterministic",
+		Long:    `The same random runs must give the same journals in different processes.`,
+		Example: `  simrun selfcheck --runs 30 --with ./simrun-race`,
+		Args:    noArguments,
+		RunE:    o.run,
+	}
+	f := flagSet{cmd}
+	o.runs, o.seed = 200, 1
 	f.number(&o.runs, "runs", 1, maxRuns, "number of runs")
 	f.seed(&o.seed, "random seed")
 	f.text(&o.with, "with", "FILE", "also compare with this build of simrun")
+	f.quiet()
+	return cmd
 }
 
-func (o *selfcheckOptions) run(_ context.Context, c *call) error {
-	return verdict(campaign.Selfcheck(o.seed, o.runs, o.with, c.out, c.stderr))
+func (o *selfcheckOptions) run(cmd *cobra.Command, _ []string) error {
+	return verdict(campaign.Selfcheck(o.seed, o.runs, o.with, cmd.OutOrStdout(), cmd.ErrOrStderr()))
 }
 
 // injectedBug lets tests add nondeterminism to the children of selfcheck.
 var injectedBug scenarios.Bug
 
-var selfcheckChildCommand = &command{
-	use: "testify", raw: true, args: anyOperands,
-	new: withoutFlags(func(_ context.Context, c *call) error {
-		return campaign.SelfcheckChild(c.args, injectedBug, c.out)
-	}).new,
+func selfcheckChildCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "testify", Hidden: true, DisableFlagParsing: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return campaign.SelfcheckChild(args, injectedBug, cmd.OutOrStdout())
+		},
+	}
 }

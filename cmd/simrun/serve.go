@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/dumps"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
@@ -17,10 +19,25 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
-var serveCommand = &command{
-	use:     "serve",
-	summary: "Serve the MongoDB model to any driver",
-	details: `A fault plan has one fault a line (see docs/faults.md):
+type serveOptions struct {
+	host, name string
+	port       int
+	members    int
+	standalone bool
+	version    mongosim.Version
+	seed       uint64
+	faults     []wire.Fault
+	load, dump string // folders
+
+	listen, release, plan string // as given
+	child                 bool
+}
+
+func (o *serveOptions) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "serve",
+		Short: "Serve the MongoDB model to any driver",
+		Long: `A fault plan has one fault a line (see docs/faults.md):
   lose-request command=update occurrence=2
   lose-reply command=insert collection=orders count=3
   refuse command=find code=13 after=5s for=10s
@@ -36,24 +53,31 @@ Its further keys are:
 
 A fault that never fires is listed on exit. --dump removes dropped collections
 from its folder.`,
-	examples: `  simrun serve --members 3 --faults plan.txt
+		Example: `  simrun serve --members 3 --faults plan.txt
   simrun serve --load dump --dump dump`,
-	graceful:  true,
-	longLived: true,
-	new:       func() action { return &serveOptions{} },
+		Args:    noArguments,
+		PreRunE: o.check,
+		RunE:    o.run,
+	}
+	o.define(flagSet{cmd})
+	return cmd
 }
 
 // modelCommand is serve as a child of chaos.
-var modelCommand = &command{
-	use: "model", graceful: true, longLived: true,
-	new: func() action { return &serveOptions{child: true} },
+func modelCommand() *cobra.Command {
+	cmd := (&serveOptions{child: true}).command()
+	cmd.Use = "model"
+	cmd.Hidden = true
+	return cmd
 }
 
-func (o *serveOptions) run(ctx context.Context, c *call) error {
+func (o *serveOptions) run(cmd *cobra.Command, _ []string) error {
+	ctx, stop := untilStopped(cmd.Context())
+	defer stop()
 	if o.child {
 		player.EndWithParent()
 	}
-	out, stderr := c.out, c.stderr
+	out, stderr := cmd.OutOrStdout(), cmd.ErrOrStderr()
 	server := wire.NewServer(wire.Options{
 		Model: o.model(), Report: func(err error) { fmt.Fprintf(stderr, "simrun: %v\n", err) },
 		Faults: o.faults, Struck: func(fault wire.Fault, command string) {
@@ -87,25 +111,11 @@ func (o *serveOptions) run(ctx context.Context, c *call) error {
 	return err
 }
 
-type serveOptions struct {
-	host, name string
-	port       int
-	members    int
-	standalone bool
-	version    mongosim.Version
-	seed       uint64
-	faults     []wire.Fault
-	load, dump string // folders
-
-	listen, release, plan string // as given
-	child                 bool
-}
-
-func (o *serveOptions) define(f *flagSet) {
+func (o *serveOptions) define(f flagSet) {
 	o.listen, o.name = "127.0.0.1:27027", "rs0"
 	f.text(&o.listen, "listen", "HOST:PORT", "address; port 0 picks a free one")
 	f.text(&o.name, "replica-set", "NAME", "name of the replica set")
-	f.IntVar(&o.members, "members", 1, "`N` members, 1 to 7, on consecutive ports")
+	f.Flags().IntVar(&o.members, "members", 1, "`N` members, 1 to 7, on consecutive ports")
 	f.toggle(&o.standalone, "standalone", "no replica set, transactions or change streams")
 	f.text(&o.release, "version", "X.Y", "behave as MongoDB 4.4, 5.0, 6.0, 7.0 or 8.0 (default)")
 	f.seed(&o.seed, "random seed for unspecified orders (default: insertion order)")
@@ -114,7 +124,7 @@ func (o *serveOptions) define(f *flagSet) {
 	f.text(&o.dump, "dump", "DIR", "write a mongodump at the end")
 }
 
-func (o *serveOptions) check(c *call) (err error) {
+func (o *serveOptions) check(cmd *cobra.Command, _ []string) (err error) {
 	if o.faults, err = readFaults(o.plan); err != nil {
 		return fmt.Errorf("serve: --faults: %w", err)
 	}
@@ -129,7 +139,7 @@ func (o *serveOptions) check(c *call) (err error) {
 	if err != nil {
 		return fmt.Errorf("--listen %q is not HOST:PORT: %w", o.listen, err)
 	}
-	return o.checkTopology(c.flags.Changed("replica-set"))
+	return o.checkTopology(cmd.Flags().Changed("replica-set"))
 }
 
 // setName matches the replica set names that need no escaping in a connection string.

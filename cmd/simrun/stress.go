@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
@@ -19,28 +21,6 @@ import (
 	core "github.com/fencepost-sim/fencepost/internal/stress"
 )
 
-var stressCommand = &command{
-	use:     "stress [packages]",
-	summary: "Run your unchanged tests under many schedules",
-	details: `It needs no import and changes no file. A test fails, depends on timing, or
-is not simulated. Only the first makes the exit status 1. A test that fails
-also runs for real, as in go test, to confirm that.
-
---from and --failure look for one failure: the status is 1 if it is reproduced.
---against compares with a git revision: the status is 1 if a failure is new, or
-if the given one remains. The check of a change runs every test that it searches
-under the race detector too, on top of the budget.`,
-	examples: `  simrun stress ./...
-  simrun stress --from ci.log
-  simrun stress --from ci.log --against HEAD
-  simrun stress --against origin/main --report out ./...
-  simrun stress -race -run TestPool --budget 5m ./pool`,
-	args:      anyOperands,
-	graceful:  true,
-	longLived: true,
-	new:       func() action { return &stressOptions{} },
-}
-
 type stressOptions struct {
 	stress.Config
 	stressOutput
@@ -48,10 +28,34 @@ type stressOptions struct {
 	log, failure string
 }
 
+func (o *stressOptions) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "stress [packages]",
+		Short: "Run your unchanged tests under many schedules",
+		Long: `It needs no import and changes no file. A test fails, depends on timing, or
+is not simulated. Only the first makes the exit status 1. A test that fails
+also runs for real, as in go test, to confirm that.
+
+--from and --failure look for one failure: the status is 1 if it is reproduced.
+--against compares with a git revision: the status is 1 if a failure is new, or
+if the given one remains. The check of a change runs every test that it searches
+under the race detector too, on top of the budget.`,
+		Example: `  simrun stress ./...
+  simrun stress --from ci.log
+  simrun stress --from ci.log --against HEAD
+  simrun stress --against origin/main --report out ./...
+  simrun stress -race -run TestPool --budget 5m ./pool`,
+		PreRunE: o.check,
+		RunE:    o.run,
+	}
+	o.define(flagSet{cmd})
+	return cmd
+}
+
 // stressOutput has the flags that choose what is printed.
 type stressOutput struct{ json, verbose, timing bool }
 
-func (o *stressOptions) define(f *flagSet) {
+func (o *stressOptions) define(f flagSet) {
 	o.Budget, o.Timeout, o.Seed = time.Minute, time.Minute, 1
 	f.duration(&o.Budget, "budget", "real time for all tests together, after the build")
 	f.custom("timeout", "D", "1m0s", "real time that one test may take beyond its share; 0 for no limit", o.setTimeout)
@@ -69,7 +73,7 @@ func (o *stressOptions) define(f *flagSet) {
 	f.text(&o.Patches, "patches", "FOLDER", "write a reproducer for each cause")
 	f.toggle(&o.AllTogether, "together", "run the tests of a package in one process")
 	f.toggle(&o.json, "json", "print the events of go test -json")
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "list every test")
+	f.Flags().BoolVarP(&o.verbose, "verbose", "v", false, "list every test")
 	f.toggle(&o.Keep, "keep", "save failing plans in testdata/simtest")
 	f.report(&o.Report)
 	f.custom("arg", "FLAG", "", "a flag of the test itself; may be repeated", func(arg string) error {
@@ -80,7 +84,7 @@ func (o *stressOptions) define(f *flagSet) {
 	o.defineReplayFlags(f)
 }
 
-func (o *stressOptions) defineGoTestFlags(f *flagSet) {
+func (o *stressOptions) defineGoTestFlags(f flagSet) {
 	const usage = "as in go test"
 	f.text(&o.Run, "run", "REGEXP", usage)
 	f.text(&o.Skip, "skip", "REGEXP", usage)
@@ -106,11 +110,11 @@ func (o *stressOptions) defineGoTestFlags(f *flagSet) {
 	f.custom("cpu", "LIST", "", usage, func(string) error {
 		return errors.New("the simulated machine has four cores, and the search chooses which goroutine runs; leave the flag out")
 	})
-	f.Lookup("count").Hidden = true
-	f.Lookup("cpu").Hidden = true
+	f.Flags().Lookup("count").Hidden = true
+	f.Flags().Lookup("cpu").Hidden = true
 }
 
-func (o *stressOptions) defineReplayFlags(f *flagSet) {
+func (o *stressOptions) defineReplayFlags(f flagSet) {
 	f.custom("replay", "SEED", "", "run only this seed, with --plan", func(text string) (err error) {
 		if o.Seed, err = strconv.ParseUint(text, 10, 64); err != nil {
 			return errors.New("must be the seed of a failure")
@@ -156,8 +160,8 @@ func (o *stressOptions) setShard(text string) error {
 	return err
 }
 
-func (o *stressOptions) check(c *call) error {
-	o.Packages = c.args
+func (o *stressOptions) check(cmd *cobra.Command, args []string) error {
+	o.Packages = args
 	if len(o.Packages) == 0 && o.log != "" {
 		o.Packages = []string{"./..."}
 	} else if len(o.Packages) == 0 {
@@ -169,7 +173,7 @@ func (o *stressOptions) check(c *call) error {
 		}
 	}
 	for _, name := range []string{"from", "failure", "against"} {
-		if c.flags.Changed(name) && strings.TrimSpace(c.flags.Lookup(name).Value.String()) == "" {
+		if cmd.Flags().Changed(name) && strings.TrimSpace(cmd.Flags().Lookup(name).Value.String()) == "" {
 			return fmt.Errorf("--%s must not be empty", name)
 		}
 	}
@@ -193,13 +197,15 @@ func (o *stressOptions) check(c *call) error {
 	return nil
 }
 
-func (o *stressOptions) run(ctx context.Context, c *call) error {
-	context.AfterFunc(ctx, c.stop) // a second Ctrl-C does not wait for the reports
+func (o *stressOptions) run(cmd *cobra.Command, _ []string) error {
+	ctx, stop := untilStopped(cmd.Context())
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second Ctrl-C does not wait for the reports
 	o.verbose = o.verbose || o.Replay
 	if o.Shard.Of > 0 {
-		return o.runShard(ctx, c)
+		return o.runShard(ctx, cmd)
 	}
-	printer := o.printer(c, o.Report)
+	printer := o.printer(cmd, o.Report)
 	if err := o.aim(ctx, printer); err != nil {
 		return err
 	}
@@ -207,24 +213,24 @@ func (o *stressOptions) run(ctx context.Context, c *call) error {
 	if outcome == nil {
 		return err
 	}
-	return o.conclude(c, printer, outcome, o.Report, o.Patches, err)
+	return o.conclude(cmd, printer, outcome, o.Report, o.Patches, err)
 }
 
 // runShard leaves the verdict to simrun merge.
-func (o *stressOptions) runShard(ctx context.Context, c *call) error {
-	outcome, err := o.Search(ctx, &stress.Status{Out: c.stderr, Live: terminal.Columns(c.stderr) > 0})
+func (o *stressOptions) runShard(ctx context.Context, cmd *cobra.Command) error {
+	outcome, err := o.Search(ctx, &stress.Status{Out: cmd.ErrOrStderr(), Live: terminal.Columns(cmd.ErrOrStderr()) > 0})
 	if outcome == nil {
 		return err
 	}
-	return errors.Join(err, o.WriteShard(c.out, outcome))
+	return errors.Join(err, o.WriteShard(cmd.OutOrStdout(), outcome))
 }
 
-func (o stressOutput) printer(c *call, report string) stress.Printer {
-	out := c.out
+func (o stressOutput) printer(cmd *cobra.Command, report string) stress.Printer {
+	out := cmd.OutOrStdout()
 	if terminal.Columns(out) > 0 {
 		out = os.Stdout // wrapping would break the commands that users copy
 	}
-	status := stress.Status{Out: c.stderr, Live: terminal.Columns(c.stderr) > 0}
+	status := stress.Status{Out: cmd.ErrOrStderr(), Live: terminal.Columns(cmd.ErrOrStderr()) > 0}
 	if o.json {
 		return &stress.Events{Status: status, Results: out, Report: report}
 	}
@@ -233,7 +239,7 @@ func (o stressOutput) printer(c *call, report string) stress.Printer {
 
 // conclude writes the reports, also after the search has ended with an error, and gives the
 // verdict.
-func (o stressOutput) conclude(c *call, printer stress.Printer, outcome *stress.Outcome, report, patches string, searched error) error {
+func (o stressOutput) conclude(cmd *cobra.Command, printer stress.Printer, outcome *stress.Outcome, report, patches string, searched error) error {
 	err := errors.Join(searched, outcome.WriteFiles(report, patches))
 	if report != "" {
 		findings := campaign.Findings{Results: outcome.Results()}
@@ -251,7 +257,7 @@ func (o stressOutput) conclude(c *call, printer stress.Printer, outcome *stress.
 }
 
 // mergeStress implements simrun merge for the shards of stress.
-func mergeStress(c *call, files []textfile.File, output stressOutput, report, patches string) error {
+func mergeStress(cmd *cobra.Command, files []textfile.File, output stressOutput, report, patches string) error {
 	outcome, err := stress.ParseShards(files)
 	if err != nil {
 		return err
@@ -262,7 +268,7 @@ func mergeStress(c *call, files []textfile.File, output stressOutput, report, pa
 	case outcome.Undecided != "":
 		err = errors.New("a shard has no verdict: " + outcome.Undecided)
 	}
-	printer := output.printer(c, report)
+	printer := output.printer(cmd, report)
 	outcome.Tell(printer)
-	return output.conclude(c, printer, outcome, report, patches, err)
+	return output.conclude(cmd, printer, outcome, report, patches, err)
 }

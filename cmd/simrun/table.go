@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,16 +9,25 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/internal/chaos"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-var tableCommand = &command{
-	use:     "table",
-	summary: "Print the crash table of the engine, or of your service",
-	details: `It has a row for each of the five crash windows, for a stalled heartbeat and
+type tableOptions struct {
+	campaign.EngineTable
+	real    chaos.Table
+	variant string
+}
+
+func (o *tableOptions) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "table",
+		Short: "Print the crash table of the engine, or of your service",
+		Long: `It has a row for each of the five crash windows, for a stalled heartbeat and
 for a dropped notification. Each row is one run of a scenario.
 
 The runs are simulated, unless --mongodb or --worker asks for real processes.
@@ -28,24 +36,22 @@ any queue on MongoDB. Each run must leave the documents, and make the HTTP
 calls, of a run without faults. No call leaves the machine. Further rows stop a
 handler with SIGTERM, and let a job kill its worker each time. The result says
 whether convergence, fencing and one next attempt hold.`,
-	examples: `  simrun table
+		Example: `  simrun table
   simrun table --report out
   simrun table --variant at-most-once,unordered,1
   simrun table --mongodb local=1
   simrun table --worker "node worker.mjs" --publish 'order.created={}'`,
-	quiet:     true,
-	graceful:  true,
-	longLived: true,
-	new:       func() action { return &tableOptions{} },
+		Args:    noArguments,
+		PreRunE: o.check,
+		RunE:    o.run,
+	}
+	f := flagSet{cmd}
+	o.define(f)
+	f.quiet()
+	return cmd
 }
 
-type tableOptions struct {
-	campaign.EngineTable
-	real    chaos.Table
-	variant string
-}
-
-func (o *tableOptions) define(f *flagSet) {
+func (o *tableOptions) define(f flagSet) {
 	o.Seed = 1
 	o.variant = scenarios.DefaultVariant.String()
 	o.real.Plan.Workers = scenarios.DefaultVariant.Replicas
@@ -70,8 +76,8 @@ func (o *tableOptions) define(f *flagSet) {
 	f.report(&o.Report)
 }
 
-func (o *tableOptions) check(c *call) (err error) {
-	given := c.flags.Changed
+func (o *tableOptions) check(cmd *cobra.Command, _ []string) (err error) {
+	given := cmd.Flags().Changed
 	o.Variant, err = scenarios.ParseVariant(o.variant)
 	if err != nil {
 		return err
@@ -99,7 +105,7 @@ func (o *tableOptions) check(c *call) (err error) {
 		o.real.MongoDB = "model"
 	}
 	o.real.Variant = o.Variant
-	o.real.Again = rerunCommand("table", withoutFlag(c.line, "only"))
+	o.real.Again = rerunCommand("table", withoutFlag(commandLine(cmd), "only"))
 	return chaos.CheckMongoDB(o.real.MongoDB)
 }
 
@@ -117,14 +123,16 @@ func withoutFlag(line []string, name string) (rest []string) {
 	return rest
 }
 
-func (o *tableOptions) run(ctx context.Context, c *call) error {
+func (o *tableOptions) run(cmd *cobra.Command, _ []string) error {
+	ctx, stop := untilStopped(cmd.Context())
+	defer stop()
 	if o.real.MongoDB == "" {
-		c.stop() // the simulation does not watch the context
-		return verdict(o.Run(c.out))
+		stop() // the simulation does not watch the context
+		return verdict(o.Run(cmd.OutOrStdout()))
 	}
-	text := c.out
+	text := cmd.OutOrStdout()
 	if o.JSON {
-		text = c.stderr
+		text = cmd.ErrOrStderr()
 	}
 	result, err := o.real.Run(ctx, text)
 	if err != nil {
@@ -134,7 +142,7 @@ func (o *tableOptions) run(ctx context.Context, c *call) error {
 		err = o.writeReport(result, text)
 	}
 	if o.JSON && len(result.Tables) > 0 {
-		err = errors.Join(err, campaign.WriteJSON(c.out, result.Tables[0]))
+		err = errors.Join(err, campaign.WriteJSON(cmd.OutOrStdout(), result.Tables[0]))
 	}
 	return verdict(result.Holds(), err)
 }

@@ -1,31 +1,37 @@
 package main
 
 import (
-	"context"
 	"os"
+
+	"github.com/spf13/cobra"
 
 	"github.com/fencepost-sim/fencepost/cmd/internal/gotest"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
 )
 
-var testCommand = &command{
-	use:     "test [go test arguments]",
-	summary: "Run go test with a deterministic runtime",
-	details: `All arguments go to "go test", and its exit status is returned. Searches that
+func testCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "test [go test arguments]",
+		Short: "Run go test with a deterministic runtime",
+		Long: `All arguments go to "go test", and its exit status is returned. Searches that
 ran out of budget are listed at the end.`,
-	examples: `  simrun test ./...
+		Example: `  simrun test ./...
   simrun test ./billing -run TestCharge -v`,
-	args:     anyOperands,
-	raw:      true,
-	graceful: true,
-	new:      withoutFlags(goTest).new,
+		DisableFlagParsing: true,
+		RunE:               goTest,
+	}
 }
 
-func goTest(ctx context.Context, c *call) error {
-	if terminal.Columns(c.out) > 0 {
-		c.out = os.Stdout // wrapping would break the plans that users copy
+func goTest(cmd *cobra.Command, args []string) error {
+	if len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
+		return cmd.Help()
 	}
-	status, err := gotest.Run(ctx, c.args, c.out, c.stderr)
+	ctx, stop := untilStopped(cmd.Context())
+	defer stop()
+	if terminal.Columns(cmd.OutOrStdout()) > 0 {
+		cmd.SetOut(os.Stdout) // wrapping would break the plans that users copy
+	}
+	status, err := gotest.Run(ctx, args, cmd.OutOrStdout(), cmd.ErrOrStderr())
 	if status != 0 {
 		return exitStatus(status)
 	}

@@ -2,24 +2,28 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"runtime/debug"
+
+	"github.com/spf13/cobra"
 )
 
 // version is reported by builds from a checkout: the current or the next release.
 const version = "v0.16.0"
 
-var versionCommand = &command{
-	use:      "version",
-	summary:  "Print the version",
-	examples: `  simrun version`,
-	new:      withoutFlags(printVersion).new,
+func versionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "version",
+		Short:   "Print the version",
+		Example: `  simrun version`,
+		Args:    noArguments,
+		RunE:    printVersion,
+	}
 }
 
-func printVersion(_ context.Context, c *call) error {
+func printVersion(cmd *cobra.Command, _ []string) error {
 	info, _ := debug.ReadBuildInfo()
-	_, err := fmt.Fprintln(c.out, "simrun", versionOf(cmp.Or(info, &debug.BuildInfo{})))
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), "simrun", versionOf(cmp.Or(info, &debug.BuildInfo{})))
 	return err
 }
 

@@ -11,27 +11,35 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 )
 
-var viewCommand = &command{
-	use:      "view FILE|DIR",
-	summary:  "Open a saved run or a report in the browser",
-	examples: `  simrun view run.txt`,
-	args:     operands{1, 1, "one file or folder"},
-	graceful: true,
-	new:      func() action { return &viewOptions{} },
+type viewOptions struct {
+	noBrowser bool
+	mutant    *mutants.Mutant
 }
 
-type viewOptions struct{ noBrowser bool }
-
-func (o *viewOptions) define(f *flagSet) {
+func (o *viewOptions) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "view FILE|DIR",
+		Short:   "Open a saved run or a report in the browser",
+		Example: `  simrun view run.txt`,
+		Args:    takes(1, 1, "one file or folder"),
+		RunE:    o.run,
+	}
+	f := flagSet{cmd}
 	f.toggle(&o.noBrowser, "no-browser", "only print the address")
-	f.defineMutant()
+	f.mutant(&o.mutant)
+	return cmd
 }
 
-func (o *viewOptions) run(ctx context.Context, c *call) error {
-	pages, err := campaign.Pages(c.args[0], c.flags.mutant)
+func (o *viewOptions) run(cmd *cobra.Command, args []string) error {
+	ctx, stop := untilStopped(cmd.Context())
+	defer stop()
+	pages, err := campaign.Pages(args[0], o.mutant)
 	if err != nil {
 		return err
 	}
@@ -40,9 +48,9 @@ func (o *viewOptions) run(ctx context.Context, c *call) error {
 		return err
 	}
 	address := "http://" + listener.Addr().String() + "/"
-	fmt.Fprintf(c.out, "%s is at %s until you press Ctrl-C\n", c.args[0], address)
+	fmt.Fprintf(cmd.OutOrStdout(), "%s is at %s until you press Ctrl-C\n", args[0], address)
 	if !o.noBrowser {
-		openBrowser(address, c.stderr)
+		openBrowser(address, cmd.ErrOrStderr())
 	}
 	server := &http.Server{Handler: pages, ReadHeaderTimeout: 10 * time.Second}
 	stopped := context.AfterFunc(ctx, func() { _ = server.Close() })
