@@ -45,12 +45,11 @@ func strategyHelp() string {
 }
 
 func (o *exploreOptions) define(f flagSet) {
-	o.Search = campaign.Search{Strategy: "random", Runs: 10000, Preemptions: 1, Seed: 1, Save: "found"}
+	o.Search = campaign.Search{Strategy: "random", Runs: 10000, Seed: 1, Save: "found"}
 	o.Limits.Failures = 20 // further ones are mostly duplicates
 	f.text(&o.Strategy, "strategy", "S", "search strategy", campaign.Strategies.Names()...)
 	f.number(&o.Runs, "runs", 1, maxRuns, "maximum runs of random, pct and coverage")
 	f.number(&o.Depth, "depth", 1, 5, "exhaustive: crashes a run (default 2); pct: bug depth (default 3)")
-	f.number(&o.Preemptions, "preemptions", 1, 5, "orders: preemptions a run")
 	f.seed(&o.Seed, "random seed")
 	f.duration(&o.Limits.Budget, "budget", "time limit")
 	f.custom("shard", "I/N", "", `run part I (from 0) of N, and print it for "simrun merge"`, o.SetShard)

@@ -47,7 +47,7 @@ func TestGateFileInitAndValidation(t *testing.T) {
 		"scenarios: [{variants: all}]":                 "names is empty",
 		"# tests: {packages: [x]}":                     "lists nothing to check",
 		"search: [{strategy: guess}]":                  `--strategy "guess"; must be one of: crashes`,
-		"search: [{strategy: orders, coverage: 3}]":    "use places, random",
+		"search: [{strategy: crashes, coverage: 3}]":   "use places, random",
 		"mutants: [none]":                              "must be one of: scan-skips-first",
 		"chaos: [{scenario: wrong-clocks}]":            "these scenarios fit: no-faults",
 		"tests: {packages: [./...], budget: soon}":     `budget: "soon" must be a positive duration`,

@@ -95,47 +95,46 @@ func pipeWith(t *testing.T, text string) string {
 	return fmt.Sprint("/dev/fd/", reader.Fd())
 }
 
-// The enumerating strategies make thousands of runs, so they get a single small base here. "places"
+// The search for crashes makes thousands of runs, so it gets a single small base here. "places"
 // would still take seconds, so package explore tests merging its shards.
 func TestMergedEnumeratingShardsMatchASingleSearch(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for _, strategy := range []string{"orders", "exhaustive"} {
-		args := []string{"--strategy", strategy, "--depth", "1", "--mutant", "acknowledge-in-flight"}
-		search := func(change func(*campaign.Search)) string {
-			x, err := parseExplore(args)
-			if err != nil {
-				t.Fatal(err)
-			}
-			load := x.Mutant.Workload
-			load.Replicas = 1
-			x.Bases, x.Limits.Failures = []explore.Base{{Name: "small", Workload: load}}, 0
-			change(x)
-			var out, stderr strings.Builder
-			if x.Shard.Of > 0 {
-				_, err = x.RunShard(t.Context(), args, &out, &stderr)
-			} else {
-				_, err = x.Run(t.Context(), &out, &stderr)
-			}
-			if err != nil || stderr.Len() > 0 {
-				t.Fatal(strategy, err, stderr.String())
-			}
-			return out.String()
-		}
-		want := search(func(*campaign.Search) {})
-		if strategy != "orders" && !strings.Contains(want, "FAIL") {
-			t.Errorf("%s has not found the planted bug:\n%s", strategy, want)
-		}
-		var files []textfile.File
-		for number := range 2 {
-			out := search(func(x *campaign.Search) { x.Shard = explore.Shard{Number: number, Of: 2} })
-			files = append(files, textfile.File{Path: fmt.Sprint(strategy, number), Text: out})
-		}
-		shards, err := campaign.ParseShards(files)
+	const strategy = "exhaustive"
+	args := []string{"--strategy", strategy, "--depth", "1", "--mutant", "acknowledge-in-flight"}
+	search := func(change func(*campaign.Search)) string {
+		x, err := parseExplore(args)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := search(func(x *campaign.Search) { x.Merge(shards) }); got != want {
-			t.Errorf("%s: merged:\n%s\nwant\n%s", strategy, got, want)
+		load := x.Mutant.Workload
+		load.Replicas = 1
+		x.Bases, x.Limits.Failures = []explore.Base{{Name: "small", Workload: load}}, 0
+		change(x)
+		var out, stderr strings.Builder
+		if x.Shard.Of > 0 {
+			_, err = x.RunShard(t.Context(), args, &out, &stderr)
+		} else {
+			_, err = x.Run(t.Context(), &out, &stderr)
 		}
+		if err != nil || stderr.Len() > 0 {
+			t.Fatal(strategy, err, stderr.String())
+		}
+		return out.String()
+	}
+	want := search(func(*campaign.Search) {})
+	if !strings.Contains(want, "FAIL") {
+		t.Errorf("%s has not found the planted bug:\n%s", strategy, want)
+	}
+	var files []textfile.File
+	for number := range 2 {
+		out := search(func(x *campaign.Search) { x.Shard = explore.Shard{Number: number, Of: 2} })
+		files = append(files, textfile.File{Path: fmt.Sprint(strategy, number), Text: out})
+	}
+	shards, err := campaign.ParseShards(files)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := search(func(x *campaign.Search) { x.Merge(shards) }); got != want {
+		t.Errorf("%s: merged:\n%s\nwant\n%s", strategy, got, want)
 	}
 }

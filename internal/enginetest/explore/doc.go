@@ -7,7 +7,6 @@
 //     coverage gate: it fails if a declared point is never reached.
 //   - [Exhaustive] injects a crash at every point and position that a run reaches, and then every
 //     second crash that can follow.
-//   - [Schedules] tries every order of tasks, up to a bound.
 //   - [Random] generates workloads, faults and schedules, and disables some kinds of fault in each
 //     run (swarm testing). With a Depth it uses PCT, which has a known chance of finding a bug.
 //   - [Coverage] mutates the cases that reached something new.

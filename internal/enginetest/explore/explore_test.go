@@ -75,10 +75,6 @@ func TestEveryStrategyFindsAPlantedBugAndShrinksIt(t *testing.T) {
 			e, err := explore.Exhaustive{Bases: explore.Bases()[:1], Seed: 1, Bug: bug(t, "reap-takes-live"), Limits: limits}.Run()
 			return e.Failures, err
 		},
-		"orders": func() ([]explore.Failure, error) {
-			o, err := explore.Schedules{Bases: explore.Bases(), Seed: 1, Bug: bug(t, "subscription-not-unique"), Limits: limits}.Run()
-			return o.Failures, err
-		},
 		"random": func() ([]explore.Failure, error) {
 			s, err := explore.Random{Seed: 2, Runs: 500, Bug: bug(t, "retry-not-unique"), Limits: limits}.Run()
 			return s.Failures, err
@@ -135,16 +131,6 @@ func TestASearchIsRepeatable(t *testing.T) {
 	}
 	if a, b := len(hashes()), len(hashes()); a != b || a == 0 {
 		t.Errorf("the first search reached %d places, the second %d", a, b)
-	}
-}
-
-func TestEquivalentSchedulesArePruned(t *testing.T) {
-	orders, err := explore.Schedules{Bases: []explore.Base{{Name: "one replica", Workload: scenarios.Workload{Replicas: 1}}}, Seed: 1}.Run()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if orders.Pruned == 0 || orders.Runs != 1+orders.Total-orders.Pruned || len(orders.Failures) > 0 || !orders.Complete {
-		t.Errorf("%+v", orders)
 	}
 }
 

@@ -16,8 +16,6 @@ type Unit struct {
 	Struck  bool     `json:",omitempty"` // Places: the fault fired
 	Covered *Covered `json:",omitempty"` // Places
 
-	Total, Pruned int `json:",omitempty"` // Schedules: see Orders
-
 	Visited  map[string]int `json:",omitempty"` // Exhaustive: see Enumeration, as for the next two
 	Same     int            `json:",omitempty"`
 	Unstruck []string       `json:",omitempty"`
@@ -48,7 +46,7 @@ func (u *Unit) add(outcome *Outcome, failures []Failure) {
 func (u *Unit) merge(others []*Unit) {
 	for _, other := range others {
 		u.Runs, u.Steps, u.Undecided = u.Runs+other.Runs, u.Steps+other.Steps, u.Undecided+other.Undecided
-		u.Total, u.Pruned, u.Same = u.Total+other.Total, u.Pruned+other.Pruned, u.Same+other.Same
+		u.Same += other.Same
 		u.Exercised.merge(other.Exercised)
 		u.Unstruck = append(u.Unstruck, other.Unstruck...)
 		u.failures = append(u.failures, other.failures...)

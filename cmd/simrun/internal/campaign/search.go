@@ -18,13 +18,13 @@ import (
 
 // Search looks for runs that violate an invariant.
 type Search struct {
-	Strategy                 string
-	Runs, Depth, Preemptions int
-	Seed                     uint64
-	Bases                    []explore.Base  // of the enumerating strategies; nil for all
-	Mutant                   *mutants.Mutant // nil for none
-	Shard                    explore.Shard
-	Limits                   explore.Limits
+	Strategy    string
+	Runs, Depth int
+	Seed        uint64
+	Bases       []explore.Base  // of the enumerating strategies; nil for all
+	Mutant      *mutants.Mutant // nil for none
+	Shard       explore.Shard
+	Limits      explore.Limits
 
 	JSON         bool
 	Save, Report string // folders

@@ -13,7 +13,6 @@ import (
 // Strategies are the values of --strategy.
 var Strategies = search.Table[func(*Search) (*searchResult, error)]{
 	{Name: "crashes", Alias: "exhaustive", Stages: (*Search).crashes, Does: "a crash at every injection point, up to --depth crashes a run"},
-	{Name: "orders", Stages: (*Search).orders, Does: "every schedule with up to --preemptions preemptions"},
 	{Name: "random", Stages: (*Search).random, Does: "random workloads, faults and schedules"},
 	{Name: "pct", Stages: (*Search).random, Does: "random, with priority scheduling for bugs of depth --depth"},
 	{Name: "coverage", Stages: (*Search).coverage, Does: "random, mutating the runs that reached something new"},
@@ -49,24 +48,6 @@ func (x *Search) crashes() (*searchResult, error) {
 	return &searchResult{
 		Runs: e.Runs, Steps: e.Steps, Complete: e.Complete, Summary: lines, Undecided: e.Undecided,
 		Exercised: e.Exercised, failures: e.Failures, units: e.Units,
-	}, nil
-}
-
-func (x *Search) orders() (*searchResult, error) {
-	o, err := explore.Schedules{
-		Bases: x.Bases, Seed: x.Seed, Bug: BugOf(x.Mutant), Bound: x.Preemptions,
-		Shard: x.Shard, Found: x.units, Limits: x.Limits,
-	}.Run()
-	if err != nil {
-		return nil, err
-	}
-	return &searchResult{
-		Runs: o.Runs, Steps: o.Steps, Complete: o.Complete, Undecided: o.Undecided, failures: o.Failures, units: o.Units,
-		Exercised: o.Exercised,
-		Summary: []string{
-			fmt.Sprintf("schedules with up to %d preemptions: %d, of which %d only reorder commuting steps and were pruned",
-				x.Preemptions, o.Total, o.Pruned),
-		},
 	}, nil
 }
 

@@ -179,7 +179,7 @@ func (r reader) searches(entries []value) (steps []step) {
 	for _, entry := range entries {
 		fields := entry.fields("strategy", "runs", "seed", "depth", "coverage", "exercised")
 		coverage := percentage(fields["coverage"])
-		if s := fields["strategy"].text(); coverage > 0 && (s == "crashes" || s == "exhaustive" || s == "orders") {
+		if s := fields["strategy"].text(); coverage > 0 && (s == "crashes" || s == "exhaustive") {
 			fields["coverage"].fail("strategy %s does not measure it; use places, random, pct or coverage", s)
 		}
 		minimums := campaign.Minimums{Coverage: coverage, Exercised: minimumRuns(fields["exercised"])}

@@ -35,7 +35,7 @@ type Comparison struct {
 	Change        Change
 	Before, After Side
 	// Similar is the reason of the failure at the revision, if that is not provably the same one.
-	// The verdict is then "similar". Change is Unchanged, which older readers know as a pass.
+	// The verdict is then "similar". Change is Unchanged, since it passes too.
 	Similar string `json:",omitempty"`
 }
 
