@@ -13,7 +13,7 @@ func TestEveryKindHasAName(t *testing.T) {
 func TestRecycleReleasesThePayloadsOfBackends(t *testing.T) {
 	type payload struct{ text string }
 	j := &Journal{}
-	kept := Alloc(j, payload{"a document"})
+	kept := j.Alloc(payload{"a document"})
 	if j.Recycle(); kept.text != "" {
 		t.Error("the arena keeps", kept.text)
 	}

@@ -61,7 +61,7 @@ func (j *Journal) Command(c Command) *Command { return j.memory().commands.alloc
 func (j *Journal) Reply(r Reply) *Reply { return j.memory().replies.alloc(r) }
 
 // Alloc copies a backend's payload into the journal's arena.
-func Alloc[T any](j *Journal, data T) *T {
+func (j *Journal) Alloc[T any](data T) *T {
 	m := j.memory()
 	for _, other := range m.others {
 		if s, is := other.(*slab[T]); is {
@@ -69,7 +69,7 @@ func Alloc[T any](j *Journal, data T) *T {
 		}
 	}
 	m.others = append(m.others, &slab[T]{})
-	return Alloc(j, data)
+	return j.Alloc(data)
 }
 
 // grow doubles the capacity for events. append would add only a quarter, and copying would dominate

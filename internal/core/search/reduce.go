@@ -28,8 +28,8 @@ func (s *Shrinker[Subject]) reduce() {
 		s.tryEach(fired)
 	}
 	current := func() []faults.Fault { return s.Trial.Plan.Faults }
-	dropGroups(s, current, FewFaults, func(f faults.Fault) string { return string(f.Kind) }, s.withFaults)
-	dropGroups(s, current, FewFaults, func(f faults.Fault) string {
+	s.dropGroups(current, FewFaults, func(f faults.Fault) string { return string(f.Kind) }, s.withFaults)
+	s.dropGroups(current, FewFaults, func(f faults.Fault) string {
 		if faultspec.BackendOf(f.Point) == faultspec.Time {
 			return f.Point
 		}
@@ -46,7 +46,7 @@ func (s *Shrinker[Subject]) withFaults(all []faults.Fault) faults.Plan {
 // dropGroups is delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating
 // Failure-Inducing Input", 2002) on groups of faults or switches: it drops half of them, or else a
 // quarter, and so on, until only few are left.
-func dropGroups[Subject, T any](s *Shrinker[Subject], current func() []T, few int, groupOf func(T) string, with func([]T) faults.Plan) {
+func (s *Shrinker[Subject]) dropGroups[T any](current func() []T, few int, groupOf func(T) string, with func([]T) faults.Plan) {
 	for parts := 2; len(current()) > few && !s.spent(); {
 		all, numbers := current(), map[string]int{}
 		groups := make([]int, len(all))

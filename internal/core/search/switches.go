@@ -39,7 +39,7 @@ func (s *Shrinker[Subject]) reduceSwitches() {
 			func(w faults.Switch) string { return fmt.Sprint(w.At(), w.Span > 0) },
 			faults.Switch.String,
 		} {
-			dropGroups(s, s.switches, 1, groupOf, s.withSwitches)
+			s.dropGroups(s.switches, 1, groupOf, s.withSwitches)
 		}
 		if all := s.switches(); len(all) > 1 && len(all) == before {
 			s.tryAlone(all)

@@ -161,7 +161,7 @@ func (j *Journal) Command(data Command) *Command { return j.Core().Command(data)
 func (j *Journal) Reply(data Reply) *Reply { return j.Core().Reply(data) }
 
 // Write copies a payload into the journal's arena.
-func (j *Journal) Write(data Write) *Write { return corejournal.Alloc(j.Core(), data) }
+func (j *Journal) Write(data Write) *Write { return j.Core().Alloc(data) }
 
 // Clock formats a virtual time in seconds, with milliseconds.
 func Clock(d time.Duration) string { return corejournal.Clock(d) }

@@ -53,11 +53,11 @@ func (p *Process) fcntl(c *call, d *descriptor) result {
 		return c.Real()
 	}
 	d.noteEdit()
-	lock := syscalls.Load[syscall.Flock_t](c, 2)
+	lock := c.Load[syscall.Flock_t](2)
 	lock.Pid = 0
 	if command == syscall.F_GETLK || command == getOFDLock {
 		err := syscall.FcntlFlock(uintptr(number), getOFDLock, &lock)
-		syscalls.Store(c, 2, lock)
+		c.Store(2, lock)
 		return syscalls.Of(0, err)
 	}
 	waits := command == syscall.F_SETLKW || command == awaitOFDLock

@@ -343,13 +343,13 @@ func (p *Process) statfs(c *call) result {
 	r := c.Real()
 	if r.OK() && p.confined() {
 		const size = 100 << 30
-		s := syscalls.Load[syscall.Statfs_t](c, 1)
+		s := c.Load[syscall.Statfs_t](1)
 		s.Bsize, s.Frsize, s.Blocks, s.Bfree = 4096, 4096, size/4096, size/4096/2
 		if p.full() {
 			s.Bfree = 0
 		}
 		s.Bavail = s.Bfree
-		syscalls.Store(c, 1, s)
+		c.Store(1, s)
 	}
 	return r
 }

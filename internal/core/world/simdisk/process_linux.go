@@ -191,7 +191,7 @@ func (p *Process) stat(c *call, buffer int) result {
 		if p.device == 0 {
 			p.device = lastDevice.Add(1) << 32
 		}
-		status := syscalls.Load[syscall.Stat_t](c, buffer)
+		status := c.Load[syscall.Stat_t](buffer)
 		if p.confined() { // the kernel sets these by the real clock
 			now := syscall.NsecToTimespec(p.host.Now().UnixNano())
 			if f := p.known[fileID{status.Dev, status.Ino}]; f != nil && f.mapper != nil {
@@ -205,7 +205,7 @@ func (p *Process) stat(c *call, buffer int) result {
 			}
 		}
 		status.Dev += p.device
-		syscalls.Store(c, buffer, status)
+		c.Store(buffer, status)
 	}
 	return r
 }

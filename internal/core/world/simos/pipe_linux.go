@@ -13,7 +13,7 @@ import (
 func (p *Process) makePipe(c *syscalls.Call) syscalls.Result {
 	r := c.Real()
 	if r.OK() {
-		for _, descriptor := range syscalls.Load[[2]int32](c, 0) {
+		for _, descriptor := range c.Load[[2]int32](0) {
 			p.addPipeEnd(int(descriptor))
 		}
 	}

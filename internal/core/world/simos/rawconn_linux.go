@@ -23,14 +23,14 @@ func (c *conn) syscall(call *syscalls.Call) (_ syscalls.Result, known bool) {
 		return syscalls.Of(c.Write(call.Bytes(1, int(call.Args[2])))), true
 	case syscall.SYS_SETSOCKOPT:
 		if call.Args[4] >= 4 {
-			c.setOption(option{call.Int(1), call.Int(2)}, int(syscalls.Load[int32](call, 3)))
+			c.setOption(option{call.Int(1), call.Int(2)}, int(call.Load[int32](3)))
 		}
 		return syscalls.Result{}, true
 	case syscall.SYS_GETSOCKOPT:
-		if o, size := (option{call.Int(1), call.Int(2)}), syscalls.Load[uint32](call, 4); size == 4 {
-			syscalls.Store(call, 3, int32(c.getOption(o)))
+		if o, size := (option{call.Int(1), call.Int(2)}), call.Load[uint32](4); size == 4 {
+			call.Store(3, int32(c.getOption(o)))
 		} else if c.peer != nil && o == peerCredentials && size >= syscall.SizeofUcred {
-			syscalls.Store(call, 3, syscall.Ucred{Pid: int32(c.peer.owner.PID()), Uid: uint32(syscall.Geteuid()), Gid: uint32(syscall.Getegid())})
+			call.Store(3, syscall.Ucred{Pid: int32(c.peer.owner.PID()), Uid: uint32(syscall.Geteuid()), Gid: uint32(syscall.Getegid())})
 		}
 		return syscalls.Result{}, true
 	}

@@ -198,7 +198,7 @@ func (p *Process) wait(c *syscalls.Call) (_ syscalls.Result, known bool) {
 		return syscalls.Result{}, true
 	}
 	if child.reaped = true; c.Args[1] != 0 {
-		syscalls.Store(c, 1, child.status)
+		c.Store(1, child.status)
 	}
 	return syscalls.Result{Value: uintptr(pid)}, true
 }

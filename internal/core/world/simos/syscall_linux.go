@@ -117,7 +117,7 @@ func (p *Process) syscall(c *syscalls.Call) syscalls.Result {
 func (p *Process) onSources(c *syscalls.Call) (r syscalls.Result, known bool) {
 	switch c.Trap {
 	case syscall.SYS_NANOSLEEP:
-		span := syscalls.Load[syscall.Timespec](c, 0)
+		span := c.Load[syscall.Timespec](0)
 		time.Sleep(time.Duration(span.Nano()))
 	case syscall.SYS_CLOCK_GETTIME:
 		const realtime, processCPU, threadCPU, realtimeCoarse, realtimeAlarm, tai = 0, 2, 3, 5, 8, 11
@@ -128,10 +128,10 @@ func (p *Process) onSources(c *syscalls.Call) (r syscalls.Result, known bool) {
 		case processCPU, threadCPU: // they advance, since a loop may wait for that
 			now -= p.began.UnixNano()
 		}
-		syscalls.Store(c, 1, syscall.NsecToTimespec(now))
+		c.Store(1, syscall.NsecToTimespec(now))
 	case syscall.SYS_GETTIMEOFDAY:
 		if c.Args[0] != 0 {
-			syscalls.Store(c, 0, syscall.NsecToTimeval(time.Now().UnixNano()))
+			c.Store(0, syscall.NsecToTimeval(time.Now().UnixNano()))
 		}
 	case syscalls.Getrandom:
 		r = c.FillRandom(0)
@@ -201,14 +201,14 @@ func (p *Process) resourceLimit(c *syscalls.Call, resource, set, get int) syscal
 		}
 	}
 	if set != none && c.Args[set] != 0 {
-		limit := syscalls.Load[syscall.Rlimit](c, set)
+		limit := c.Load[syscall.Rlimit](set)
 		if limit.Cur > limit.Max {
 			return syscalls.Fail(syscall.EINVAL)
 		}
 		p.state.Locals[own] = limit
 	}
 	if get != none && c.Args[get] != 0 {
-		syscalls.Store(c, get, old)
+		c.Store(get, old)
 	}
 	return syscalls.Result{}
 }

@@ -71,10 +71,10 @@ func (c *Call) pointer(i int) unsafe.Pointer {
 }
 
 // Load copies the value that an argument points to.
-func Load[T any](c *Call, i int) T { return *(*T)(c.pointer(i)) }
+func (c *Call) Load[T any](i int) T { return *(*T)(c.pointer(i)) }
 
 // Store overwrites the value that an argument points to. T must hold no pointer.
-func Store[T any](c *Call, i int, value T) { *(*T)(c.pointer(i)) = value }
+func (c *Call) Store[T any](i int, value T) { *(*T)(c.pointer(i)) = value }
 
 // Bytes copies the buffer that an argument points to.
 func (c *Call) Bytes(i, length int) []byte {

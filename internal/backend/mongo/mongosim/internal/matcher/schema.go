@@ -32,7 +32,7 @@ func (p *schemaParser) fail(code int32, keyword, problem string) {
 }
 
 // operand returns the value of a keyword, which must have the type T.
-func operand[T any](p *schemaParser, keyword string, v any) T {
+func (p *schemaParser) operand[T any](keyword string, v any) T {
 	typed, ok := v.(T)
 	if !ok {
 		p.fail(mongoerr.TypeMismatch, keyword, "must be of type "+bsonval.TypeName(typed))
@@ -57,7 +57,7 @@ func allRules(rules []schema) schema {
 }
 
 func (p *schemaParser) schema(given any) schema {
-	d := operand[bson.D](p, "$jsonSchema", given)
+	d := p.operand[bson.D]("$jsonSchema", given)
 	rules := []schema{p.properties(d), p.items(d)}
 	for _, field := range d {
 		if rule := p.keyword(field.Key, field.Value, d); rule != nil {
@@ -71,9 +71,9 @@ func (p *schemaParser) keyword(name string, given any, siblings bson.D) schema {
 	switch name {
 	case "properties", "patternProperties", "additionalProperties", "items", "additionalItems":
 	case "title", "description":
-		operand[string](p, name, given)
+		p.operand[string](name, given)
 	case "exclusiveMinimum", "exclusiveMaximum":
-		operand[bool](p, name, given)
+		p.operand[bool](name, given)
 		if bound := "m" + name[len("exclusiveM"):]; bsonval.FieldIndex(siblings, bound) < 0 {
 			p.fail(mongoerr.FailedToParse, name, "needs "+bound)
 		}
@@ -82,23 +82,23 @@ func (p *schemaParser) keyword(name string, given any, siblings bson.D) schema {
 	case "required":
 		return p.required(name, given)
 	case "dependencies":
-		return p.dependencies(operand[bson.D](p, name, given))
+		return p.dependencies(p.operand[bson.D](name, given))
 	case "enum":
 		allowed := p.list(name, given)
 		return func(v any) bool { return containsUnordered(allowed, v) }
 	case "uniqueItems":
-		unique := operand[bool](p, name, given)
+		unique := p.operand[bool](name, given)
 		return onType(func(a bson.A) bool { return !unique || !hasDuplicates(a) })
 	case "pattern":
-		return onType(p.pattern(operand[string](p, name, given)))
+		return onType(p.pattern(p.operand[string](name, given)))
 	case "minimum", "maximum", "multipleOf":
 		return p.number(name, given, bsonval.Get(siblings, "exclusiveM"+name[1:]) == true)
 	case "minLength", "maxLength":
-		return lengthRule(p, name, given, utf8.RuneCountInString)
+		return p.lengthRule(name, given, utf8.RuneCountInString)
 	case "minItems", "maxItems":
-		return lengthRule(p, name, given, func(a bson.A) int { return len(a) })
+		return p.lengthRule(name, given, func(a bson.A) int { return len(a) })
 	case "minProperties", "maxProperties":
-		return lengthRule(p, name, given, func(d bson.D) int { return len(d) })
+		return p.lengthRule(name, given, func(d bson.D) int { return len(d) })
 	case "allOf", "anyOf", "oneOf":
 		return p.combination(name, given)
 	case "not":
@@ -113,7 +113,7 @@ func (p *schemaParser) keyword(name string, given any, siblings bson.D) schema {
 }
 
 func (p *schemaParser) list(name string, given any) bson.A {
-	a := operand[bson.A](p, name, given)
+	a := p.operand[bson.A](name, given)
 	if len(a) == 0 || hasDuplicates(a) {
 		p.fail(mongoerr.FailedToParse, name, "must be a non-empty array without duplicates")
 	}
@@ -131,7 +131,7 @@ func (p *schemaParser) types(name string, given any) schema {
 	}
 	var allowed []string
 	for _, v := range p.list(name, given) {
-		alias := operand[string](p, name, v)
+		alias := p.operand[string](name, v)
 		if alias == "integer" {
 			p.fail(mongoerr.FailedToParse, name, "does not support 'integer'")
 		}
@@ -152,7 +152,7 @@ func (p *schemaParser) types(name string, given any) schema {
 func (p *schemaParser) required(name string, given any) schema {
 	var fields []Node
 	for _, v := range p.list(name, given) {
-		fields = append(fields, NewCondition(operand[string](p, name, v), OpExists, nil))
+		fields = append(fields, NewCondition(p.operand[string](name, v), OpExists, nil))
 	}
 	return onType(func(d bson.D) bool {
 		ok, _ := All(fields, d, nil) // $exists cannot fail
@@ -206,7 +206,7 @@ func (p *schemaParser) number(name string, bound any, exclusive bool) schema {
 	}
 }
 
-func lengthRule[T any](p *schemaParser, name string, given any, length func(T) int) schema {
+func (p *schemaParser) lengthRule[T any](name string, given any, length func(T) int) schema {
 	bound, ok := bsonval.WholeNumber(given)
 	if !ok || bound < 0 {
 		p.fail(mongoerr.FailedToParse, name, "must be a non-negative integer")
@@ -219,7 +219,7 @@ func lengthRule[T any](p *schemaParser, name string, given any, length func(T) i
 
 func (p *schemaParser) combination(name string, given any) schema {
 	var rules []schema
-	for _, v := range operand[bson.A](p, name, given) {
+	for _, v := range p.operand[bson.A](name, given) {
 		rules = append(rules, p.schema(v))
 	}
 	if len(rules) == 0 {
@@ -257,7 +257,7 @@ func (p *schemaParser) properties(d bson.D) schema {
 		if keyword.Key != "properties" && keyword.Key != "patternProperties" {
 			continue
 		}
-		for _, field := range operand[bson.D](p, keyword.Key, keyword.Value) {
+		for _, field := range p.operand[bson.D](keyword.Key, keyword.Value) {
 			applies := func(name string) bool { return name == field.Key }
 			if keyword.Key == "patternProperties" {
 				applies = p.pattern(field.Key)
