@@ -246,16 +246,16 @@ const runLimit = 12 * time.Hour
 
 // Run runs the workload under a plan. It returns an error if the plan is invalid.
 func (w Workload) Run(plan faults.Plan, seed uint64, bug Bug) (*Run, error) {
-	world, err := w.World(plan, seed, bug, nil)
+	world, err := w.World(plan, seed, bug)
 	if err != nil {
 		return nil, err
 	}
 	return w.Finished(world, plan, seed), nil
 }
 
-// World returns a world with the workload's processes, to be run once; watch may be nil (see
-// sim.Config). It returns an error if the plan is invalid.
-func (w Workload) World(plan faults.Plan, seed uint64, bug Bug, watch func(step int, ready []int)) (*sim.World, error) {
+// World returns a world with the workload's processes, to be run once. It returns an error if
+// the plan is invalid.
+func (w Workload) World(plan faults.Plan, seed uint64, bug Bug) (*sim.World, error) {
 	if err := w.checkSizes(); err != nil {
 		return nil, err
 	}
@@ -272,7 +272,7 @@ func (w Workload) World(plan faults.Plan, seed uint64, bug Bug, watch func(step 
 		limit = w.CloseAt
 	}
 	world, err := sim.New(sim.Config{
-		Seed: seed, Plan: plan, Decorate: bug.Decorate, Limit: limit, Watch: watch, Script: bug.Script, DecoratePostgres: bug.Postgres,
+		Seed: seed, Plan: plan, Decorate: bug.Decorate, Limit: limit, Script: bug.Script, DecoratePostgres: bug.Postgres,
 		Done: func(w *sim.World) bool { return done(w) }, Through: connect,
 		Version: w.MongoDB, ClientTimeout: w.ClientTimeout, Arriving: bug.Arriving,
 	})

@@ -130,9 +130,6 @@ func (w *World) choose() int {
 		options++
 	}
 	choice := 0
-	if w.Hooks.Watch != nil && len(w.ready) > 1 {
-		w.Hooks.Watch(w.step, w.readyTasks())
-	}
 	switch {
 	case options < 2:
 		return 0
@@ -227,12 +224,4 @@ func (w *World) chooseDemotions() {
 	for range w.config.Plan.Depth - 1 {
 		w.demotions = append(w.demotions, 1+w.random.below(w.config.Plan.Steps))
 	}
-}
-
-func (w *World) readyTasks() []int {
-	ids := make([]int, len(w.ready))
-	for i, t := range w.ready {
-		ids[i] = t.id
-	}
-	return ids
 }

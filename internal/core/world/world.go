@@ -34,8 +34,6 @@ type Config struct {
 
 // Hooks observe a run, and must not change it. Each may be nil.
 type Hooks struct {
-	// Watch gets the IDs of the ready tasks, at each step that has several.
-	Watch      func(step int, ready []int)
 	BeforeStep func(step int)
 	// Issuing gets the journal index of each command, and the stack of its user goroutine.
 	Issuing func(event int, stack []uintptr)

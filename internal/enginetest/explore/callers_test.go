@@ -16,7 +16,7 @@ func TestEveryCommandMapsToItsSourceLine(t *testing.T) {
 	subject := Load{Workload: scenarios.Workload{Replicas: 2}}
 	for _, way := range []scenarios.Through{scenarios.ThroughModel, scenarios.ThroughDriver} {
 		subject.Workload.Through = way
-		outcome, err := subject.Run(faults.Plan{}, 1, nil)
+		outcome, err := subject.Run(faults.Plan{}, 1)
 		if err != nil {
 			t.Fatal(err)
 		}

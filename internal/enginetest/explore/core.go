@@ -30,7 +30,7 @@ type Traced interface {
 
 // Trace implements Traced.
 func (l Load) Trace(plan faults.Plan, seed uint64, issuing func(event int, stack []uintptr)) error {
-	world, err := l.Workload.World(plan, seed, l.Bug, nil)
+	world, err := l.Workload.World(plan, seed, l.Bug)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (s forCore) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 	if traced, is := s.Subject.(Traced); is && hooks.Issuing != nil {
 		return nil, traced.Trace(plan, seed, hooks.Issuing)
 	}
-	outcome, err := s.Subject.Run(plan, seed, hooks.Watch)
+	outcome, err := s.Subject.Run(plan, seed)
 	if err != nil {
 		return nil, err
 	}
@@ -111,8 +111,8 @@ func (s forCore) Simpler() iter.Seq[finding.Subject] {
 
 type fromCore struct{ finding.Subject }
 
-func (s fromCore) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error) {
-	outcome, err := s.Subject.Run(plan, seed, world.Hooks{Watch: watch})
+func (s fromCore) Run(plan faults.Plan, seed uint64) (*Outcome, error) {
+	outcome, err := s.Subject.Run(plan, seed, world.Hooks{})
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ func visibleOutcome(t *testing.T, base Base, window Window, d crashClass) digest
 	t.Helper()
 	plan := base.Plan
 	plan.Faults = append([]faults.Fault{window.Crash()}, plan.Faults...)
-	outcome, err := Load{base.Workload, scenarios.Bug{}}.Run(plan, 1, nil)
+	outcome, err := Load{base.Workload, scenarios.Bug{}}.Run(plan, 1)
 	if err != nil || slices.Contains(outcome.Unstruck, window.Crash()) {
 		t.Fatalf("%+v was not triggered: %v", window, err)
 	}
@@ -34,7 +34,7 @@ func TestCrashesOfOneClassAreEquivalent(t *testing.T) {
 	for _, name := range []string{"torn discovery", "in a transaction"} {
 		bases := Bases()
 		base := bases[slices.IndexFunc(bases, func(b Base) bool { return b.Name == name })]
-		baseline, err := Load{base.Workload, scenarios.Bug{}}.Run(base.Plan, 1, nil)
+		baseline, err := Load{base.Workload, scenarios.Bug{}}.Run(base.Plan, 1)
 		if err != nil {
 			t.Fatal(err)
 		}

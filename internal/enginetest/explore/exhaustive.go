@@ -117,7 +117,7 @@ type crashSearch struct {
 // shard across all bases, because each skips the chains that earlier bases visited, and because
 // many of them reach the same states.
 func (c *crashSearch) explore(base Base) error {
-	baseline, err := base.Subject(c.Bug).Run(base.Plan, c.Seed, nil)
+	baseline, err := base.Subject(c.Bug).Run(base.Plan, c.Seed)
 	if err != nil {
 		return err
 	}
@@ -238,7 +238,7 @@ func (w *walk) run(subject Subject, plan faults.Plan, last bool) (*Outcome, *pru
 	if last && w.canPrune(subject) {
 		return w.pruner.run(subject.(Load), plan, w.Seed)
 	}
-	outcome, err := subject.Run(plan, w.Seed, nil)
+	outcome, err := subject.Run(plan, w.Seed)
 	return outcome, nil, err
 }
 

@@ -23,7 +23,7 @@ func TestPairsCountWhatWasAtWork(t *testing.T) {
 		Guard: scenarios.Redis, Topics: []scenarios.TopicLoad{{Options: engine.SubscribeOptions{Timeout: time.Hour}}},
 	}
 	for want, workload := range map[int]scenarios.Workload{len(explore.FeaturePairs()): everything, 0: neverReached} {
-		outcome, err := explore.Load{Workload: workload}.Run(faults.Plan{}, 1, nil)
+		outcome, err := explore.Load{Workload: workload}.Run(faults.Plan{}, 1)
 		if err != nil {
 			t.Fatal(err)
 		}

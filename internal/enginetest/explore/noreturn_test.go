@@ -15,8 +15,8 @@ import (
 // failsAfterTwoFaults violates an invariant if at least two faults have fired.
 type failsAfterTwoFaults struct{ Load }
 
-func (s failsAfterTwoFaults) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error) {
-	outcome, err := s.Load.Run(plan, seed, watch)
+func (s failsAfterTwoFaults) Run(plan faults.Plan, seed uint64) (*Outcome, error) {
+	outcome, err := s.Load.Run(plan, seed)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func TestNoReturnIsTheLastNecessaryFault(t *testing.T) {
 	subject := failsAfterTwoFaults{Load{Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Minute}}}
 	// The plan lists the crashes out of firing order.
 	plan := faults.Plan{Faults: []faults.Fault{crash(5), crash(1), crash(3)}}
-	outcome, err := subject.Run(plan, 1, nil)
+	outcome, err := subject.Run(plan, 1)
 	if err != nil || len(outcome.Unstruck) > 0 {
 		t.Fatal(outcome, err)
 	}

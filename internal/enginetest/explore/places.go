@@ -107,7 +107,7 @@ func (x Places) Run() (*Reached, error) {
 func (x Places) visits(tally *tally, all *Unit) (map[string][]Base, error) {
 	basesAt := map[string][]Base{"": x.Bases}
 	for _, base := range x.Bases {
-		outcome, err := base.Subject(x.Bug).Run(base.Plan, x.Seed, nil)
+		outcome, err := base.Subject(x.Bug).Run(base.Plan, x.Seed)
 		if err != nil {
 			return nil, err
 		}
@@ -130,7 +130,7 @@ func (x Places) try(fault faults.Fault, bases []Base, tally *tally, unit *Unit) 
 	for _, base := range bases {
 		subject, plan := base.Subject(x.Bug), base.Plan
 		plan.Faults = append(slices.Clone(plan.Faults), fault)
-		outcome, err := subject.Run(plan, x.Seed, nil)
+		outcome, err := subject.Run(plan, x.Seed)
 		if err != nil {
 			return err
 		}

@@ -78,7 +78,7 @@ func TestWithoutFaultsThereIsNothingToRecoverFrom(t *testing.T) {
 		if len(base.Plan.Faults) > 0 || base.Workload.Deploy { // that interrupts a handler
 			continue
 		}
-		outcome, err := base.Subject(scenarios.Bug{}).Run(base.Plan, 1, nil)
+		outcome, err := base.Subject(scenarios.Bug{}).Run(base.Plan, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -105,7 +105,7 @@ func TestEveryVisitedPointIsDeclared(t *testing.T) {
 	}
 	known = slices.Concat(known, protocol.UserSteps, sim.RedisPoints, sim.PostgresPoints)
 	for _, base := range slices.Concat(explore.Bases(), explore.GuardedBases()) {
-		outcome, err := base.Subject(scenarios.Bug{}).Run(base.Plan, 1, nil)
+		outcome, err := base.Subject(scenarios.Bug{}).Run(base.Plan, 1)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -58,7 +58,7 @@ func stateDigest(world uint64, remembered digest.Sum) digest.Sum {
 // run is Load.Run for a caller that does not need the whole journal. It also returns an error if
 // two runs continued differently from the same digest.
 func (f *statePruner) run(load Load, plan faults.Plan, seed uint64) (*Outcome, *prunedRun, error) {
-	world, err := load.Workload.World(plan, seed, load.Bug, nil)
+	world, err := load.Workload.World(plan, seed, load.Bug)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -74,7 +74,7 @@ func (f *statePruner) run(load Load, plan faults.Plan, seed uint64) (*Outcome, *
 	run := load.Workload.Finished(world, plan, seed)
 	if world.EndedEarly() {
 		if len(prefix.Violations) > 0 { // a failure needs its whole journal
-			outcome, err := load.Run(plan, seed, nil)
+			outcome, err := load.Run(plan, seed)
 			return outcome, nil, err
 		}
 		return &Outcome{Run: run}, &prunedRun{
@@ -104,7 +104,7 @@ func (f *statePruner) fillIn(u *Unit, base Base, x Exhaustive) error {
 			continue
 		}
 		subject := base.Subject(x.Bug)
-		outcome, err := subject.Run(run.plan, x.Seed, nil)
+		outcome, err := subject.Run(run.plan, x.Seed)
 		if err != nil {
 			return err
 		}

@@ -13,7 +13,7 @@ import (
 func crashEverywhere(t *testing.T, f *statePruner, base Base) (early int, err error) {
 	t.Helper()
 	load := Load{base.Workload, scenarios.Bug{}}
-	baseline, err := load.Run(base.Plan, 1, nil)
+	baseline, err := load.Run(base.Plan, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -103,7 +103,7 @@ func runCases(strategy search.Strategy[Case], shard Shard, limits Limits, subjec
 	all, tally := &Search{Covered: NewCovered()}, newTally(limits)
 	err := search.Run(strategy, search.Shard(shard), func(c Case) (*Search, error) {
 		subject := subjectOf(c)
-		outcome, err := subject.Run(c.Plan, c.Seed, nil)
+		outcome, err := subject.Run(c.Plan, c.Seed)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.Plan, err)
 		}

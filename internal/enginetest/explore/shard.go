@@ -31,7 +31,7 @@ func (r Random) Merge(shards []*Search) (*Search, error) {
 	}
 	for _, number := range whole.Failed {
 		c := r.Case(number)
-		outcome, err := Load{c.Workload, r.Bug}.Run(c.Plan, c.Seed, nil)
+		outcome, err := Load{c.Workload, r.Bug}.Run(c.Plan, c.Seed)
 		if err != nil {
 			return nil, err
 		}

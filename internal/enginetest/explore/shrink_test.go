@@ -15,8 +15,8 @@ type orderSensitive struct {
 	seed uint64
 }
 
-func (d orderSensitive) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error) {
-	outcome, err := d.load.Run(plan, seed, watch)
+func (d orderSensitive) Run(plan faults.Plan, seed uint64) (*Outcome, error) {
+	outcome, err := d.load.Run(plan, seed)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +29,7 @@ func (d orderSensitive) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcom
 
 func TestShrinkReplacesPrioritiesWithExplicitChoices(t *testing.T) {
 	subject := orderSensitive{Load{Workload: scenarios.Workload{Replicas: 1}}, 3}
-	outcome, err := subject.Run(faults.Plan{Schedule: faults.Priorities, Depth: 3, Steps: expectedSteps}, 77, nil)
+	outcome, err := subject.Run(faults.Plan{Schedule: faults.Priorities, Depth: 3, Steps: expectedSteps}, 77)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,13 +9,10 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// Watch is called at every step at which more than one task is ready; see sim.Config.
-type Watch func(step int, ready []int)
-
 // Subject is the system under test. Run runs a plan in a new world, and is called concurrently.
-// watch may be nil. An error means that the plan is invalid.
+// An error means that the plan is invalid.
 type Subject interface {
-	Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error)
+	Run(plan faults.Plan, seed uint64) (*Outcome, error)
 }
 
 // Outcome is a finished run and what it violated.
@@ -53,8 +50,8 @@ type Load struct {
 }
 
 // Run implements Subject.
-func (l Load) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error) {
-	world, err := l.Workload.World(plan, seed, l.Bug, watch)
+func (l Load) Run(plan faults.Plan, seed uint64) (*Outcome, error) {
+	world, err := l.Workload.World(plan, seed, l.Bug)
 	if err != nil {
 		return nil, err
 	}

@@ -84,7 +84,7 @@ func (u *Unit) recordFailures() {
 func (u *Unit) replayFailures(bug scenarios.Bug) error {
 	for _, failed := range u.Failed {
 		load := Load{failed.Workload, bug}
-		outcome, err := load.Run(failed.Plan, failed.Seed, nil)
+		outcome, err := load.Run(failed.Plan, failed.Seed)
 		if err != nil {
 			return err
 		}
