@@ -166,8 +166,11 @@ func TestConsumersUseTheirRegistryUnlessTheDefaultsEncoded(t *testing.T) {
 	}
 	sent := job{5 * time.Second, map[string][]*time.Duration{"a": {new(time.Minute)}}}
 	for from, publisher := range clients {
-		for _, data := range []any{sent, &sent} {
-			stored, format, err := payload.Encode(codecOf(publisher.Codec), data)
+		for _, byPointer := range []bool{false, true} {
+			stored, format, err := payload.Encode(codecOf(publisher.Codec), sent)
+			if byPointer {
+				stored, format, err = payload.Encode(codecOf(publisher.Codec), &sent)
+			}
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -113,15 +114,48 @@ func (d dialect) checkUntyped(v reflect.Value) *lossError {
 	case isMessage(t) && d.writesWire(t):
 		return &lossError{reason: fmt.Sprintf("in an interface, the protobuf message %v would arrive as bytes; "+
 			"declare the field with its type", t)}
-	case isMessage(t), d.hasCodec(t): // a registered codec says what stands for the value
+	case d.hasCodec(t): // a registered codec says what stands for the value
 		return nil
 	case t.Kind() == reflect.Pointer:
 	case writesOwnJSON(v):
 		return d.checkSameJSON(v)
 	case d.hasOwnEncoder(v):
 		return nil
+	case t.Kind() == reflect.Struct:
+		if lost := d.checkJSONNames(t); lost != nil {
+			return lost
+		}
 	}
 	return d.checkParts(v, d.checkUntyped)
+}
+
+// checkJSONNames refuses a struct whose json tags describe another map than the one that would
+// arrive. It judges the type, so that no value passes in a test and is refused in production. A
+// field that is named for BSON arrives as its author has chosen.
+func (d dialect) checkJSONNames(t reflect.Type) *lossError {
+	for field := range t.Fields() {
+		options := strings.Split(tagOf(field, d.JSONTags), ",")
+		if !field.IsExported() || options[0] != "" || slices.Contains(options, "inline") {
+			continue
+		}
+		stored := strings.ToLower(field.Name)
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		isRenamed := name != "" && name != stored
+		isFlattened := name == "" && field.Anonymous && hasJSONTags(field.Type)
+		if isRenamed || isFlattened {
+			return &lossError{path: "." + field.Name, reason: fmt.Sprintf("in an interface, this field of %v would arrive "+
+				"under the key %q, unlike in JSON; give it a bson tag, or declare the data with its type", t, stored)}
+		}
+	}
+	return nil
+}
+
+func hasJSONTags(t reflect.Type) bool {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	isTagged := func(field reflect.StructField) bool { return field.Tag.Get("json") != "" }
+	return t.Kind() == reflect.Struct && slices.ContainsFunc(reflect.VisibleFields(t), isTagged)
 }
 
 var jsonMarshalers = []reflect.Type{

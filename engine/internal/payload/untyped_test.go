@@ -110,3 +110,43 @@ func TestAValueThatKeepsItsMeaningIsAcceptedInAnInterface(t *testing.T) {
 		[]any{"red", at.UTC(), nil, int64(7)})
 	wantDelivered[any](t, store.Codec{Registry: samplecodec.BigInts()}, big.NewInt(1999), "1999")
 }
+
+// Customer is exported so that BSON writes it where it is embedded.
+type Customer struct {
+	Name string `json:"name"`
+}
+
+type charge struct {
+	CustomerID string `json:"customer_id,omitempty"`
+}
+
+func TestAStructThatWouldLoseItsJSONNamesIsRefusedInAnInterface(t *testing.T) {
+	type login struct {
+		Password string `json:"-"`
+	}
+	type invoice struct{ Customer }
+	for path, sent := range map[string]any{
+		"data[v].CustomerID":            charge{},
+		"data[v].Charges[0].CustomerID": struct{ Charges []*charge }{[]*charge{{"c1"}}},
+		"data[v].Password":              &login{"secret"},
+		"data[v].Customer":              invoice{},
+	} {
+		err := refusalOf(map[string]any{"v": sent})
+		if err == nil || !strings.HasPrefix(err.Error(), path+" would be lost: in an interface") {
+			t.Errorf("%s: got %v", path, err)
+		}
+	}
+}
+
+func TestAStructArrivesUnderTheNamesThatItsTagsGive(t *testing.T) {
+	type invoice struct {
+		Customer   `bson:",inline"`
+		CustomerID string `json:"customer_id" bson:"customer"`
+		Password   string `json:"-" bson:"-"`
+		Note       string
+	}
+	wantDelivered[any](t, store.Codec{}, invoice{Customer{"Ada"}, "c1", "secret", "paid"},
+		map[string]any{"name": "Ada", "customer": "c1", "note": "paid"})
+	wantDelivered[any](t, store.Codec{JSONTags: true}, charge{"c1"}, map[string]any{"customer_id": "c1"})
+	wantDelivered(t, store.Codec{}, charge{"c1"}, charge{"c1"})
+}
