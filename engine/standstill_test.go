@@ -84,6 +84,78 @@ func TestHealthNamesRefusedWrites(t *testing.T) {
 	})
 }
 
+func TestHealthNamesRefusedSuccesses(t *testing.T) {
+	causes := map[store.Point]string{protocol.AttemptSucceed: "has only failures", protocol.DeliverySucceed: "has not recorded the end"}
+	for refused, cause := range causes {
+		for _, order := range []engine.SubscribeOptions{concurrent, keyOrdered} {
+			runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+				options, refused := quietly("billing"), refused
+				options.Store = refusing{s.store(), &refused}
+				eng, _ := s.join(options, order)
+				for n := range 9 {
+					s.publishAll(eng, engine.Message[string]{OrderingKey: fmt.Sprint(n)})
+					s.wait(25 * time.Second)
+				}
+				s.want("the last error is the refusal", store.HasCode(s.wantStuck(eng, cause).LastError, 13), true)
+				refused = "none"
+				s.wait(3 * time.Minute)
+				s.want("successes", s.count("deliveries", withStatus("success")), 9)
+				s.wantHealthy(eng, "afterwards")
+			})
+		}
+	}
+}
+
+func TestHealthNamesATopicInWhichEveryEventFails(t *testing.T) {
+	for _, order := range []engine.SubscribeOptions{concurrent, keyOrdered} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			eng, isDown := s.engine(quietly("billing")), false
+			s.subscribe(eng, order, func(context.Context, engine.Event[string]) error {
+				if isDown {
+					return errors.New("the provider is down")
+				}
+				return nil
+			})
+			s.publishAll(eng, keyed("a1")...)
+			s.wait(5 * time.Minute)
+			isDown = true
+			s.publishAll(eng, engine.Message[string]{Delay: 2 * time.Hour})
+			ids := s.publishAll(eng, keyed("a2", "b1")...)
+			s.wait(50 * time.Second)
+			s.wantHealthy(eng, "within a minute")
+			for _, data := range []string{"c1", "d1", "e1"} {
+				s.publishAll(eng, keyed(data)...)
+				s.wait(20 * time.Second)
+				s.wantText("Health", s.wantStuck(eng, "has only failures"), ids[0], "the provider is down")
+			}
+			isDown = false
+			s.wait(10 * time.Minute)
+			s.wantHealthy(eng, "afterwards")
+		})
+	}
+}
+
+func TestOneFailingEventAmongOthersIsNoStandstill(t *testing.T) {
+	for _, order := range []engine.SubscribeOptions{concurrent, keyOrdered} {
+		for _, work := range []time.Duration{0, 4 * time.Minute} {
+			runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+				eng := s.engine(quietly("billing"))
+				s.subscribe(eng, order, func(ctx context.Context, event engine.Event[string]) error {
+					if event.Data == "a1" {
+						return errors.New("unknown account")
+					}
+					return s.pause(ctx, work)
+				})
+				s.publishAll(eng, keyed("a1", "b1")...)
+				for n := range 30 {
+					s.wait(20 * time.Second)
+					s.wantHealthy(eng, fmt.Sprintf("after %d s beside a handler of %v", 20*n, work))
+				}
+			})
+		}
+	}
+}
+
 func TestHealthNamesADelayedHeadOnlyIfAnotherEventWaits(t *testing.T) {
 	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 		eng, _ := s.join(quietly("billing"), unset)

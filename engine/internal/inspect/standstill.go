@@ -10,6 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 // A topic stands still if work that should run has not moved for a minute, or for three poll
@@ -90,14 +91,49 @@ func (t *check) reason() (string, error) {
 		return fmt.Sprintf("holds the ordering keys %.100q, until their failed events are retried or dismissed", t.result.HeldKeys), nil
 	case t.isRecent(t.ResumedAt), t.isRecent(t.Succeeded.UpdatedAt):
 		return "", nil
-	case t.isRecent(t.Ended.EndedAt) && (!t.Policy.Ordered || len(t.Pending) == 0 || t.Ended.DeliveryID != t.Pending[0].ID):
-		return "", nil // but an ordered topic has not moved if its head has only failed again
 	}
-	reason, err := t.reasonOfDeliveries()
-	if reason != "" || err != nil {
+	if reason, err := t.reasonOfSilence(); reason != "" || err != nil {
+		return reason, err
+	}
+	return t.reasonOfOutcomes()
+}
+
+// reasonOfSilence judges a topic in which no attempt has ended lately. An ordered topic has not
+// moved either if only its head has failed again.
+func (t *check) reasonOfSilence() (string, error) {
+	isOfHead := t.Policy.Ordered && len(t.Pending) > 0 && t.Ended.DeliveryID == t.Pending[0].ID
+	if t.isRecent(t.Ended.EndedAt) && !isOfHead {
+		return "", nil
+	}
+	if reason, err := t.reasonOfDeliveries(); reason != "" || err != nil {
 		return reason, err
 	}
 	return t.reasonOfEvents()
+}
+
+// reasonOfOutcomes judges a topic without a head, in which attempts may end although no delivery
+// succeeds. In place of the head it takes the first event that has run and that no success has
+// overtaken. So one event that keeps failing among others is no standstill.
+func (t *check) reasonOfOutcomes() (string, error) {
+	if t.Policy.Ordered || len(t.Pending) == 0 {
+		return "", nil
+	}
+	reply, err := t.read(t.commands.FirstTried(t.Topic, t.Furthest.OrderKey))
+	if len(reply.Documents) == 0 {
+		return "", err
+	}
+	delivery, first := lifecycle.DecodeTried(reply.Documents[0])
+	since := max(first.EndedAt, delivery.UpdatedAt) // an operator's retry starts anew
+	switch {
+	case t.isRunning() && t.Leased.StartedAt < lifecycle.After(since, t.patience): // a slow handler may yet succeed
+		return "", nil
+	case first.Status == lifecycle.Success:
+		return t.unlessRecent(since, "has handled event "+delivery.EventID+", but has not recorded the end of its delivery"), nil
+	case t.isRecent(t.Handled.EndedAt): // its delivery is about to end
+		return "", nil
+	}
+	return t.unlessRecent(since, fmt.Sprintf("has only failures, from event %s on: %.200q",
+		delivery.EventID, document.Text(first.Error, "message"))), nil
 }
 
 // handlerLimit is how long a handler may run. One that the later events of an ordered topic wait

@@ -19,10 +19,12 @@ type Progress struct {
 	Now       bson.DateTime
 	Pending   []Delivery // the first two in the topic's order
 	Succeeded Delivery   // the latest
+	Furthest  Delivery   // the last in the topic's order that has succeeded
 	Failed    []Delivery // the earliest, if the group orders by key
 	Leased    Attempt    // the one that has started first
 	Next      Attempt    // the unclaimed one that is due first
 	Ended     Attempt    // the one that was due last
+	Handled   Attempt    // the successful one that was due last
 }
 
 // FindProgress is the query for Progress.
@@ -36,9 +38,11 @@ func (c *Commands) FindProgress(topic string, byKey bool) store.Command {
 		match(c.ofGroup, is("topic", topic)), {is("$addFields", bson.D{withNow})},
 		first("pending", c.Deliveries, 2, byOrderKey, isPending),
 		first("succeeded", c.Deliveries, 1, latest("updatedAt"), is("status", Success), is("expiresAt", absent)),
+		first("furthest", c.Deliveries, 1, latest("eventSequence"), is("status", Success)),
 		first("leased", c.History, 1, Ascending("startedAt"), isPending, is("lockToken", bson.D{is("$gt", "")})),
 		first("next", c.History, 1, byDueDate, isPending, is("lockToken", absent)),
 		first("ended", c.History, 1, latest("nextAttemptAt"), hasEnded, reached("nextAttemptAt")),
+		first("handled", c.History, 1, latest("nextAttemptAt"), is("status", Success)),
 	}
 	if byKey {
 		pipeline = append(pipeline,
@@ -54,7 +58,29 @@ func DecodeProgress(found bson.D) Progress {
 		Pending: DecodeDeliveries(joined(found, "pending")), Failed: DecodeDeliveries(joined(found, "failed")),
 		Succeeded: DecodeDelivery(firstJoined(found, "succeeded")), Leased: DecodeAttempt(firstJoined(found, "leased")),
 		Next: DecodeAttempt(firstJoined(found, "next")), Ended: DecodeAttempt(firstJoined(found, "ended")),
+		Furthest: DecodeDelivery(firstJoined(found, "furthest")), Handled: DecodeAttempt(firstJoined(found, "handled")),
 	}
+}
+
+// maxUntried bounds the deliveries without an outcome that FirstTried passes over.
+const maxUntried = 100
+
+// FirstTried finds the first pending delivery after an order key that has an ended attempt.
+func (c *Commands) FirstTried(topic string, after bson.Timestamp) store.Command {
+	return store.Command{
+		Point: protocol.HealthCheck, Kind: store.Aggregate, Collection: c.Deliveries, Hint: IndexHead,
+		Pipeline: []bson.D{
+			match(append(c.PendingIn(topic), is("eventSequence", bson.D{is("$gt", after)}))...),
+			{is("$sort", byOrderKey)}, {is("$limit", int32(maxUntried))},
+			lookup("attempt", c.History, "_id", "deliveryId", bson.D{is("$sort", Ascending("attempt"))}, limitOne),
+			match(is("attempt.status", hasEnded.Value)), limitOne,
+		},
+	}
+}
+
+// DecodeTried decodes the result of FirstTried: the delivery, and its first attempt.
+func DecodeTried(found bson.D) (Delivery, Attempt) {
+	return DecodeDelivery(found), DecodeAttempt(firstJoined(found, "attempt"))
 }
 
 // joined returns the documents that a lookup has stored in a field.
