@@ -17,6 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
@@ -365,6 +366,52 @@ func TestAnyEngineRemovesTheTTLsOfAGroupThatIsDown(t *testing.T) {
 			_, seen := s.join(retaining("billing"), unset)
 			s.untilSucceeded(2)
 			s.want("calls", seen.list(), "failed2 waiting1")
+		})
+	}
+}
+
+// publishWithTTL stores an event like a publisher of Pulse 4.4 whose retention is a minute.
+func (s *fixture) publishWithTTL(id string) {
+	hello, err := s.store().Run(s.ctx, store.Command{Kind: store.Hello})
+	s.want("the error of hello", err, nil)
+	now, _ := document.Get(hello.Document, "localTime").(bson.DateTime)
+	s.insert("events", bson.D{
+		{Key: "_id", Value: id}, {Key: "topic", Value: jobs.Name()}, {Key: "data", Value: id}, {Key: "createdAt", Value: now},
+		{Key: "sequence", Value: bson.Timestamp{}}, {Key: "expiresAt", Value: lifecycle.After(now, time.Minute)},
+	})
+}
+
+func TestATTLShorterThanTheCollectorsIntervalDeletesNoWaitingEvent(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		eng := s.engine(quietly("billing"))
+		waiting := s.subscribe(eng, concurrent, func(context.Context, engine.Event[string]) error { return engine.Snooze(time.Minute) })
+		s.wait(10 * time.Second)
+		s.publishWithTTL("snoozed")
+		s.wait(2 * time.Minute)
+		s.expire()
+		s.want("events beside a running group", s.count("events", nil), 1)
+
+		waiting.Unsubscribe()
+		s.publishWithTTL("undiscovered")
+		s.wait(2 * time.Minute)
+		s.expire()
+		_, seen := s.join(quietly("billing"), concurrent)
+		s.untilSucceeded(2)
+		s.want("calls", seen.count(), 2)
+	})
+}
+
+func TestStatusJudgesAGroupWithoutAStoredRetentionByItsPublishers(t *testing.T) {
+	for _, kept := range []time.Duration{time.Minute, time.Hour, engine.KeepForever} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			s.subscribeAndLeave(quietly("billing"))
+			s.update("subscriptions", nil, bson.D{{Key: "$unset", Value: bson.D{{Key: "eventRetentionMs", Value: ""}}}})
+			options := quietly("shop")
+			options.EventRetention = kept
+			s.publish(s.engine(options), "waiting")
+			s.wait(5 * time.Minute)
+			warns := strings.Contains(fmt.Sprint(s.statusOf("billing").Warnings), "beyond their retention")
+			s.want(fmt.Sprint("the warning with a retention of ", kept), warns, kept == time.Minute)
 		})
 	}
 }

@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -103,7 +102,11 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 		if err != nil {
 			return nil, err
 		}
-		overview[i].Warnings = slices.Concat(lifecycle.PulseWarnings(claims), copies, warnOfHeldEvents(s, overview[i]))
+		retention, err := c.retentionOf(ctx, s)
+		if err != nil {
+			return nil, err
+		}
+		overview[i].Warnings = slices.Concat(lifecycle.PulseWarnings(claims), copies, warnOfHeldEvents(s, overview[i], retention))
 	}
 	return append(overview, withoutGroup...), nil
 }
@@ -148,10 +151,27 @@ func (c *Client) topicsWithoutGroup(ctx context.Context, scope Scope) (topics []
 	return topics, err
 }
 
+// retentionOf returns for how long the group's events are kept in any case, which is negative for
+// ever. Pulse and earlier releases store no wish of a group, so the publisher's alone applies. The
+// newest event shows it, since the collector raises the dates of old ones.
+func (c *Client) retentionOf(ctx context.Context, s subscription) (time.Duration, error) {
+	if s.RetentionMs != 0 {
+		return time.Duration(s.RetentionMs) * time.Millisecond, nil
+	}
+	found, err := c.query(ctx, c.commandsOf(s.Group).NewestEvent(s.Topic))
+	if len(found) == 0 {
+		return -1, err
+	}
+	newest := lifecycle.DecodeEvent(found[0])
+	if newest.KeptUntil == 0 {
+		return -1, nil
+	}
+	return newest.KeptUntil.Time().Sub(max(newest.Published(), newest.NotBefore).Time()), nil
+}
+
 // warnOfHeldEvents says what an operator can do about a group that keeps events beyond their
 // retention.
-func warnOfHeldEvents(s subscription, t TopicStatus) []string {
-	retention := cmp.Or(time.Duration(s.RetentionMs)*time.Millisecond, lifecycle.DefaultRetention)
+func warnOfHeldEvents(s subscription, t TopicStatus, retention time.Duration) []string {
 	var remedy string
 	switch {
 	case retention < 0 || s.ExpireUnfinished || time.Duration(t.HeldAge)*time.Second <= retention:

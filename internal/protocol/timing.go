@@ -35,7 +35,8 @@ const (
 	// CollectInterval is the longest time between two passes of the collector.
 	CollectInterval = 5 * time.Minute
 	// PassesPerRetention is how many passes of the collector an engine asks for within its shortest
-	// retention, if that makes them more frequent than CollectInterval.
+	// retention, or within the TTL of an older publisher, if that makes them more frequent than
+	// CollectInterval.
 	PassesPerRetention = 8
 	// MaxReviewWait bounds the time after which the collector reviews a held event again. That time
 	// is half of the event's age.

@@ -38,6 +38,7 @@ type Collector struct {
 	next    time.Duration
 	running bool
 	asked   *time.Duration              // when RunSoon was called, until a later pass has run
+	ttl     time.Duration               // the shortest that publishers have lately written, or zero
 	warned  map[[2]string]time.Duration // by topic and group
 }
 
@@ -46,7 +47,8 @@ func New(p *process.Process) *Collector {
 	return &Collector{Process: p, warned: map[[2]string]time.Duration{}}
 }
 
-// RunSoon asks for a pass that begins after now, because a group has stored other options.
+// RunSoon asks for a pass that begins after now, because a group has stored other options or met a
+// short TTL.
 func (c *Collector) RunSoon() {
 	c.next = 0
 	c.asked = new(c.Now())
@@ -66,7 +68,7 @@ func (c *Collector) Poll() {
 
 func (c *Collector) interval() time.Duration {
 	interval := protocol.CollectInterval
-	for _, kept := range []time.Duration{c.EventRetention, c.HistoryRetention} {
+	for _, kept := range []time.Duration{c.EventRetention, c.HistoryRetention, c.ttl} {
 		if kept > 0 {
 			interval = min(interval, kept/protocol.PassesPerRetention)
 		}

@@ -3,11 +3,25 @@ package collector
 import (
 	"cmp"
 	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
+
+// ttlMemory is for how long a TTL that was met makes passes frequent enough to remove the next.
+const ttlMemory = 24 * time.Hour
+
+// Protect asks for a pass if a TTL could delete one of the events before the next has run.
+func (c *Collector) Protect(events []lifecycle.Event) {
+	soon := bson.NewDateTimeFromTime(c.ServerNow().Add(2 * c.interval()))
+	if slices.ContainsFunc(events, func(event lifecycle.Event) bool { return event.HasTTL && event.MayGoBy(soon) }) {
+		c.RunSoon()
+	}
+}
 
 // protect removes the TTLs of events and failures wherever the engine has a group, whether or not
 // that has a replica. It leaves alone what only Pulse consumes.
@@ -20,6 +34,7 @@ func (p *pass) protect(all []lifecycle.Subscription) error {
 	if err != nil {
 		return err
 	}
+	p.ttl = 0
 	for _, s := range groups {
 		if err := p.protectFailures(s); err != nil {
 			return err
@@ -72,14 +87,17 @@ func (p *pass) protectFailures(s lifecycle.Subscription) error {
 	}
 }
 
-// noteExpired records a gap if the topic's publishers write a TTL, and neither a collector nor the
-// group has run for longer than that. ttl is zero if this pass has met none.
+// noteExpired notes the TTL that the topic's publishers write, which is zero if this pass has met
+// none. It records a gap if neither a collector nor the group has run for longer than that.
 func (p *pass) noteExpired(s lifecycle.Subscription, ttl int64) error {
 	if ttl > 0 {
 		s.Expiry = lifecycle.Expiry{SeenAt: p.now, After: ttl}
 		if _, err := p.send(p.Commands.RecordExpiry(s)); err != nil {
 			return err
 		}
+	}
+	if known := time.Duration(s.Expiry.After) * time.Millisecond; lifecycle.After(s.Expiry.SeenAt, ttlMemory) > p.now {
+		p.ttl = min(known, cmp.Or(p.ttl, known))
 	}
 	gap, exists := s.ExpiredUnseen(p.lease.PassedAt, p.now)
 	if !exists {

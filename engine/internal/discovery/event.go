@@ -50,6 +50,7 @@ type Event struct {
 	Marked      bool
 	NotBefore   bson.DateTime // when a delayed event is due, or zero
 	KeptUntil   bson.DateTime // from when it can be deleted, or zero for never
+	HasTTL      bool          // the server deletes it at KeptUntil, unless the collector is faster
 	MayExpire   bool          // its publisher lets it go even if the topic has no group
 	OrderingKey string
 	Inherited   bson.D // not stored: what its delivery gets from a replaced group in which it failed

@@ -39,6 +39,14 @@ func (c *Commands) ExpiringEvents(topics []string, limit int) store.Command {
 	}
 }
 
+// NewestEvent finds the dates of the topic's event with the latest stamp. The caller names the step.
+func (c *Commands) NewestEvent(topic string) store.Command {
+	return store.Command{
+		Kind: store.Find, Collection: c.Events, Filter: bson.D{is("topic", topic)},
+		Sort: bson.D{is("sequence", int32(-1))}, Projection: eventMetadata, Limit: 1,
+	}
+}
+
 // KeepEvents raises the keptUntil of events, and folds their TTL into it. An event that is kept for
 // ever has neither date, and gets none. The reply counts the events that exist.
 func (c *Commands) KeepEvents(point store.Point, ids []string, until bson.DateTime) store.Command {

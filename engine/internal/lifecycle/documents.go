@@ -67,6 +67,7 @@ func DecodeEvent(stored bson.D) (event Event) {
 		case keptUntilField, "expiresAt":
 			date, _ := field.Value.(bson.DateTime)
 			event.KeptUntil = min(date, cmp.Or(event.KeptUntil, date))
+			event.HasTTL = event.HasTTL || field.Key == "expiresAt"
 		case "expireUnfinished":
 			event.MayExpire, _ = field.Value.(bool)
 		case OrderingKey:

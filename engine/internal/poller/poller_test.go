@@ -9,6 +9,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/engine/internal/collector"
 	"github.com/fencepost-sim/fencepost/engine/internal/lease"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/maintenance"
@@ -25,7 +26,7 @@ func newPoller(config process.Config) *Poller {
 	topics := &subscription.Registry{Process: p, Topics: []*subscription.Topic{{Subscribed: true}}}
 	workers := wakeup.NewWorkers(topics)
 	hints := wakeup.NewPoller(workers)
-	return New(topics, &lease.Manager{Process: p, WorkerHints: workers}, maintenance.New(topics, workers, hints), nil, hints, nil)
+	return New(topics, &lease.Manager{Process: p, WorkerHints: workers}, maintenance.New(topics, workers, hints), collector.New(p), hints, nil)
 }
 
 // A failed full pass must schedule its own rescan, since the next poll is an interval away.
