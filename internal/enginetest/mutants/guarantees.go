@@ -16,7 +16,7 @@ var ofGuarantees = []Mutant{
 	{
 		Name: "first-attempt-not-repaired", What: "reconciliation does not create a missing first attempt", Caught: "I2",
 		Workload: topics(scenarios.TopicLoad{}), Faults: []faults.Fault{crash(string(protocol.DeliveryCreate))},
-		Source: []Rewrite{{`slices.DeleteFunc(unattempted,`, `slices.DeleteFunc(unattempted[:0],`}},
+		Source: []Rewrite{{`m.repairUnattempted(ctx, unattempted)`, `m.repairUnattempted(ctx, unattempted[:0])`}},
 	},
 	{
 		Name: "discovery-not-resumed", What: "the discovery lease of a dead process is never taken over", Caught: "I2",
@@ -81,7 +81,7 @@ var ofLateEvents = []Mutant{
 			Publishers: 2, PublishAt: time.Second, Sizes: map[string]int{"seen-events": 1}, Topics: []scenarios.TopicLoad{{Events: 4}},
 		},
 		Faults: []faults.Fault{hideFirstEvent(500 * time.Millisecond), {Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 5, Count: 1}},
-		Source: []Rewrite{{`p.Port.Now(), !s.Empty())`, `p.Port.Now(), s.full)`}}, Seeds: 20,
+		Source: []Rewrite{{`f.needsRescan(p.Port.Now(), true)`, `f.needsRescan(p.Port.Now(), s.full)`}}, Seeds: 20,
 	},
 	{
 		Name: "mixed-batch-not-restamped", What: "a slow batch gets no new stamps if one of its events has a key", Caught: "I1",

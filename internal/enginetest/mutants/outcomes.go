@@ -263,7 +263,7 @@ var ofOutcomes = []Mutant{
 	{
 		Name: "made-in-1970", What: "the first attempt of a delivery has no creation time", Caught: "I14",
 		Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 3}}},
-		Source:   []Rewrite{{`delivery, 1, now, `, `delivery, 1, 0, `}},
+		Source:   []Rewrite{{`delivery, 1, created, `, `delivery, 1, 0, `}},
 	},
 	{
 		Name: "freed-until-later", What: "a released attempt keeps its lease expiry", Caught: "I14",
