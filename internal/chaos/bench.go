@@ -334,7 +334,6 @@ func (s *service) scope() (sentences []string) {
 	list("left out as the queue's record of attempts", slices.Sorted(maps.Keys(s.ofAttempts)))
 	list("left out as the queue's", s.life.LeftOut)
 	list("answered, but not compared, since they only read", s.pool.options.Profile.Reads())
-	list("named by --mock, but never called, so check the spelling", s.Service.Routes.UnusedMocks())
 	list("not recorded, because of --allow", s.Service.Routes.Allowed())
 	if s.Service.Ignored != nil {
 		list("left out, because of --ignore", s.Service.Ignored.Names())

@@ -120,6 +120,9 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	if unmatched := t.Known.unmatched(); len(unmatched) > 0 && t.Only == "" && ctx.Err() == nil {
 		options.Warn("these known failures have not occurred: " + strings.Join(unmatched, ", "))
 	}
+	if unused := t.Service.Routes.UnusedMocks(); len(unused) > 0 && ctx.Err() == nil {
+		options.Warn("--mock names a host that was never called, so check the spelling: " + strings.Join(unused, ", "))
+	}
 	warnings.moveTo(result.Reports[0])
 	return result, result.print(out)
 }
