@@ -211,4 +211,3 @@ func folded(r rune) rune {
 		r = next
 	}
 }
-
