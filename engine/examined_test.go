@@ -225,6 +225,8 @@ func TestNoCommandExaminesMoreInALargerDatabase(t *testing.T) {
 	long.Only(t)
 	const slack = 100 // which commands meet which new events is a matter of timing
 	small, large := examinedBeside(t, 2500), examinedBeside(t, 7500)
+	// A change stream reads the log of all writes, such as the collector's, and no collection.
+	delete(large, string(protocol.StreamOpen))
 	for step, examined := range large {
 		if examined.Largest > small[step].Largest+slack {
 			t.Errorf("%s examines %d documents in the large database, and %d in the small one", step, examined.Largest, small[step].Largest)
