@@ -102,9 +102,9 @@ func (e *BlockedError) Error() string {
 		e.Topic, e.EventID, e.Failures, e.RetryAt.UTC().Format(time.RFC3339), e.LastError)
 }
 
-// StuckError reports that a topic stands still: a handler hangs, handlers only fail, a delayed event
-// or a failure holds up others, the database refuses writes or its clock was set back, or no worker
-// is free.
+// StuckError reports that a topic stands still: a handler hangs, handlers only fail, a delayed
+// event or a failure holds up others, the database refuses writes or its clock was set back, or no
+// worker is free.
 type StuckError struct {
 	Topic string
 	// Reason says why, in words that can follow the topic's name.

@@ -39,7 +39,8 @@ func (c *Commands) ExpiringEvents(topics []string, limit int) store.Command {
 	}
 }
 
-// NewestEvent finds the dates of the topic's event with the latest stamp. The caller names the step.
+// NewestEvent finds the dates of the topic's event with the latest stamp. Its caller names the
+// step.
 func (c *Commands) NewestEvent(topic string) store.Command {
 	return store.Command{
 		Kind: store.Find, Collection: c.Events, Filter: bson.D{is("topic", topic)},

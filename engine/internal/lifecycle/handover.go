@@ -150,8 +150,8 @@ func (p Policy) Unfinished(last Attempt) bool {
 	return last.LockToken == "" || p.Delivery != AtMostOnce
 }
 
-// AnyIsAboutToFail reports whether one of the pending deliveries has failed for good, and only lacks
-// the writes that say so. found is the result of LastAttempts.
+// AnyIsAboutToFail reports whether one of the pending deliveries has failed for good, and only
+// lacks the writes that say so. found is the result of LastAttempts.
 func (p Policy) AnyIsAboutToFail(pending []Delivery, found []bson.D) bool {
 	last := map[string]bson.D{}
 	for _, stored := range found {

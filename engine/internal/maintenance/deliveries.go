@@ -18,7 +18,7 @@ import (
 
 // Start creates the attempts of deliveries that have none to run, and returns how many. If now is
 // zero, it dates each attempt like its delivery. In a topic that is ordered by key, it starts only
-// the deliveries that are the heads of their keys, and dates their attempts by the database's clock.
+// those that are the heads of their keys, and dates their attempts by the database's clock.
 func (m *Maintenance) Start(ctx context.Context, topic *subscription.Topic, deliveries []lifecycle.Delivery,
 	now bson.DateTime) (created int, err error) {
 	if !topic.Policy.ByKey {
