@@ -24,6 +24,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
+	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -76,6 +77,7 @@ func TestTheAimedSearchKillsNoListedMutant(t *testing.T) {
 }
 
 func TestTheEnginePassesEachKeptKillOnOtherSchedules(t *testing.T) {
+	long.Only(t) // the sweep runs each once
 	t.Parallel()
 	for _, c := range keptKills(t) {
 		passesOtherSchedules(t, c)

@@ -63,7 +63,7 @@ func TestABatchOfAnOrderedTopicSurvivesEveryPairOfFaults(t *testing.T) {
 			t.Fatal(err)
 		}
 		if found := properties.Violations(run.Journal); len(found) > 0 {
-			t.Errorf("%v\n%s", found[0], run.Plan)
+			t.Errorf("%v\n%s", explain(run.Journal, found[0]), run.Plan)
 		}
 		return run.Journal
 	}

@@ -79,7 +79,7 @@ func TestACrashAtEveryPointAndPositionConverges(t *testing.T) {
 	}
 	for _, failure := range explore.PerProperty(result.Failures) {
 		smallest := failure.Shrink()
-		t.Errorf("%s\nshrunk plan, seed %d:\n%s", smallest, smallest.Outcome.Seed, smallest.Outcome.Plan)
+		t.Errorf("%s\nshrunk plan, seed %d:\n%s", explain(smallest.Outcome.Run.Journal, smallest.Violation), smallest.Outcome.Seed, smallest.Outcome.Plan)
 	}
 	if n := len(result.Failures); n > 0 {
 		t.Errorf("%d violations in all; those above are the first of each property", n)

@@ -118,7 +118,7 @@ func (c generatedCase) explain(folder string) (string, error) {
 	var text strings.Builder
 	for _, verdict := range properties.Check(run.Journal) {
 		if len(verdict.Violations) > 0 {
-			fmt.Fprintln(&text, verdict.Violations[0])
+			fmt.Fprintln(&text, explain(run.Journal, verdict.Violations[0]))
 		}
 	}
 	fmt.Fprintf(&text, "the shrunk calls:\n\t%s\n", strings.Join(c.script.Lines(), "\n\t"))

@@ -87,7 +87,7 @@ func checkWindows(t *testing.T, run *scenarios.Run, effects int) {
 	notes := 0
 	for _, verdict := range properties.Check(run.Journal) {
 		for _, violation := range verdict.Violations {
-			t.Errorf("%s\n%s", violation, run.Plan)
+			t.Errorf("%s\n%s", explain(run.Journal, violation), run.Plan)
 		}
 		for _, note := range verdict.Notes {
 			if notes++; !strings.HasSuffix(note, properties.WindowCrash) {

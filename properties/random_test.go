@@ -84,7 +84,7 @@ func TestCrowdedWorkloadsKeepEveryInvariant(t *testing.T) {
 			t.Fatal(err)
 		}
 		if found := properties.Violations(run.Journal); len(found) > 0 {
-			t.Errorf("run %d: %s", number+1, found[0])
+			t.Errorf("run %d: %s", number+1, explain(run.Journal, found[0]))
 		}
 		run.Journal.Recycle()
 	}
@@ -102,7 +102,7 @@ func randomPlans(t *testing.T) {
 	var last *failure
 	t.Cleanup(func() {
 		if last != nil {
-			t.Logf("%s\nworkload %+v\nseed %d\nplan\n%s", last.found, last.workload, last.run.Seed, shrunk(last))
+			t.Logf("%s\nworkload %+v\nseed %d\nplan\n%s", explain(last.run.Journal, last.found), last.workload, last.run.Seed, shrunk(last))
 		}
 	})
 	rapid.Check(t, func(t *rapid.T) {

@@ -62,7 +62,7 @@ func TestEveryLimitOfAQueryIsASize(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, violation := range explore.Judge(run).Violations {
-			t.Errorf("%s\nworkload %s\nseed %d\n%s", violation, c.Workload, c.Seed, c.Plan)
+			t.Errorf("%s\nworkload %s\nseed %d\n%s", explain(run.Journal, violation), c.Workload, c.Seed, c.Plan)
 		}
 		run.Journal.Recycle()
 	}

@@ -128,7 +128,8 @@ func (r *round) finish(t *testing.T, err error) {
 		if err := savedrun.NewRegression(smallest.Outcome.Run).Write(&saved); err != nil {
 			t.Fatal(err)
 		}
-		t.Errorf("%s\nsave this shrunk run in a file, and run \"go run ./cmd/simrun replay FILE\":\n%s", smallest.Violation, &saved)
+		t.Errorf("%s\nsave this shrunk run in a file, and run \"go run ./cmd/simrun replay FILE\":\n%s",
+			explain(smallest.Outcome.Run.Journal, smallest.Violation), &saved)
 	}
 	if t.Failed() {
 		t.FailNow()

@@ -58,7 +58,7 @@ var crashPoints = []store.Point{
 func checkAllFinished(t *testing.T, run *scenarios.Run, status string) {
 	t.Helper()
 	for _, violation := range properties.Violations(run.Journal) {
-		t.Errorf("%s\nworkload %s\nseed %d\n%s", violation, run.Workload, run.Seed, run.Plan)
+		t.Errorf("%s\nworkload %s\nseed %d\n%s", explain(run.Journal, violation), run.Workload, run.Seed, run.Plan)
 	}
 	outcomes := scenarios.Outcomes(run.Journal)
 	if len(outcomes) == 0 {

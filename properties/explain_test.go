@@ -1,0 +1,96 @@
+package properties_test
+
+// What a failing test says about a violation.
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/properties"
+)
+
+// shownWrites is how many of the latest writes an explanation has.
+const shownWrites = 14
+
+// explain quotes the guarantee that a run has broken, and lists the commands that have written the
+// documents of the violation's event. Their names lead to the engine's source.
+func explain(j *journal.Journal, v properties.Violation) string {
+	var lines []string
+	stored, about := map[string]bson.D{}, eventsIn(j, v.What)
+	for _, e := range j.Events {
+		write, ok := e.Data.(*journal.Write)
+		if !ok || e.Step > v.Step {
+			continue
+		}
+		before := stored[write.Key]
+		stored[write.Key] = write.Document
+		event := document.Text(slices.Concat(write.Document, before), "eventId")
+		if len(about) > 0 && !slices.Contains(about, write.Key) && !slices.Contains(about, event) {
+			continue
+		}
+		collection := write.Collection[strings.LastIndex(write.Collection, ".")+1:]
+		lines = append(lines, fmt.Sprintf("%10v  %s sends %s, and in %s %s",
+			e.Time, j.ProcessName(e.Process), write.Point, collection, describeChange(before, write.Document)))
+	}
+	return fmt.Sprintf("%s\nthe guarantee: %s\nthe last writes before it; internal/protocol/steps.go has the commands' names:\n%s",
+		v, properties.StatementOf(v), strings.Join(lines[max(0, len(lines)-shownWrites):], "\n"))
+}
+
+// eventsIn returns the events that a text names, also by a delivery or an attempt.
+func eventsIn(j *journal.Journal, text string) (events []string) {
+	for _, e := range j.Events {
+		if write, ok := e.Data.(*journal.Write); ok && strings.Contains(text, write.Key) {
+			events = append(events, write.Key)
+			if event := document.Text(write.Document, "eventId"); event != "" {
+				events = append(events, event)
+			}
+		}
+	}
+	return events
+}
+
+// describeChange shows the values of statuses and numbers, and only the names of other fields.
+func describeChange(before, after bson.D) string {
+	if after == nil {
+		return "deletes a document"
+	}
+	var changes []string
+	for _, field := range after {
+		switch {
+		case reflect.DeepEqual(document.Get(before, field.Key), field.Value):
+		case slices.Contains([]string{"status", "attempt", "consumerGroup"}, field.Key):
+			changes = append(changes, fmt.Sprintf("%s=%v", field.Key, field.Value))
+		case before != nil:
+			changes = append(changes, field.Key)
+		}
+	}
+	for _, field := range before {
+		if !document.Has(after, field.Key) {
+			changes = append(changes, "no "+field.Key)
+		}
+	}
+	if before == nil {
+		return strings.TrimSpace("inserts a document " + strings.Join(changes, ", "))
+	}
+	return "sets " + strings.Join(changes, ", ")
+}
+
+func TestAFailureQuotesItsGuaranteeAndNamesTheCommands(t *testing.T) {
+	run := mutantRun(t, "completion-without-status")
+	text := explain(run, verdictOf(run, "I4").Violations[0])
+	for _, want := range []string{
+		"the guarantee: An outcome never changes", "sends attempt.reap, and in history sets status=error",
+		"sends attempt.succeed, and in history sets status=success",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the explanation lacks %q:\n%s", want, text)
+		}
+	}
+}
