@@ -60,6 +60,7 @@ type entry struct {
 	decisive                 int    // in how many runs
 	survived                 int    // of those that were tried
 	killedBy, killedIn       string // the invariant, and the run's ID
+	violation                string
 
 	hint    string // the ID of the run to try first
 	waiting []probedRun
@@ -217,6 +218,7 @@ func (e *entry) try(m commands.Mutant, cases []probedRun) error {
 		if ok {
 			e.killedBy = violation.Property
 			e.killedIn = c.id()
+			e.violation = violation.String()
 			return nil
 		}
 		e.survived++
@@ -270,7 +272,7 @@ func (l *ledger) judge(t *testing.T) {
 func (e *entry) problem(m commands.Mutant) string {
 	switch {
 	case e.killedBy != "" && (e.maySurvive || e.mayNotDecide):
-		return "is listed, but " + e.killedBy + " kills it"
+		return "is listed, but violates " + e.violation
 	case e.decisive > 0 && e.mayNotDecide:
 		return "is listed in " + neverDecisiveList + ", but is decisive"
 	case e.killedBy != "" || e.mayNotDecide:

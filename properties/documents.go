@@ -236,12 +236,14 @@ type Attempt struct {
 	EndedAt      time.Duration
 	advice       advice
 	dueSince     time.Duration // when Due was last written
-	snoozed      bool
-	suspect      bool // a process runs only one such attempt at a time
-	lapsed       bool // expiredInTakeover was true before one of its writes
-	Took         time.Duration
-	Expires      bson.DateTime
-	Gone         bool
+	// asked and askedSince are Due and dueSince without the times that it has given way in its key.
+	asked, askedSince time.Duration
+	snoozed           bool
+	suspect           bool // a process runs only one such attempt at a time
+	lapsed            bool // expiredInTakeover was true before one of its writes
+	Took              time.Duration
+	Expires           bson.DateTime
+	Gone              bool
 }
 
 func (s *State) wrote(event *journal.Event, write *journal.Write) {
@@ -459,6 +461,10 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 	now.lapsed = known.lapsed || s.expiredInTakeover(known)
 	if now.dueSince = known.dueSince; s.Attempt.Before == nil || now.Due != known.Due {
 		now.dueSince = event.Time
+	}
+	now.asked, now.askedSince = known.asked, known.askedSince
+	if s.Attempt.Before == nil || (now.Due != known.Due && write.Point != string(protocol.KeyYield)) {
+		now.asked, now.askedSince = now.Due, event.Time
 	}
 	*known = now
 	s.Attempt.After = known

@@ -168,7 +168,11 @@ func (f fencingChecker) checkMember(s *State, event *journal.Event) {
 	case s.Subscription != nil && pointOf(event) == string(protocol.SubscriptionRetire):
 		check("the predecessor", s.Subscription.After.successor, "")
 	case s.Delivery != nil && pointOf(event) == string(protocol.SubscriptionInherit): // within Subscribe
-		check("a delivery", s.Delivery.After.Group, "")
+		copied := s.Delivery.After
+		if s.originOf(copied.Group, copied.Topic) == copied.Group && s.SubscriptionOf(copied.Group, copied.Topic) == nil {
+			s.Violate("expected a takeover to copy only its own topic; saw group %s get a delivery of topic %s", copied.Group, copied.Topic)
+		}
+		check("a delivery", copied.Group, "")
 	case s.Delivery != nil:
 		check("a delivery", s.Delivery.After.Group, s.Delivery.After.Topic)
 	case s.Attempt != nil:

@@ -87,6 +87,9 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 	if c := s.Subscription; c != nil && c.After.successor != "" { // no replica has a timer for what it inherits
 		b.needsPoll = true
 	}
+	if c := s.Attempt; c != nil && c.After.Due != c.After.asked { // it has given way for up to a poll
+		b.needsPoll = true
+	}
 	if c := s.Delivery; c != nil && c.Before != nil && !c.Before.Terminal() && c.After.Terminal() {
 		b.movedAt[c.After.Group] = s.Now
 	}
@@ -261,10 +264,10 @@ func (s *State) dueSince(d *Delivery) time.Duration {
 		return a.LockedUntil
 	case a.Status != "pending":
 		return d.lastWrite.at
-	case a.Due > a.CreatedAt || a.snoozed:
-		return max(freed, a.Due, min(a.dueSince, a.Due+s.setBack+s.scanTime(d.Group)))
+	case a.asked > a.CreatedAt || a.snoozed:
+		return max(freed, a.asked, min(a.askedSince, a.asked+s.setBack+s.scanTime(d.Group)))
 	case a.Number > 1:
-		return max(freed, a.dueSince)
+		return max(freed, a.askedSince)
 	}
 	return freed
 }

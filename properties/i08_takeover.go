@@ -57,11 +57,10 @@ func (s *State) isTakingOver(process int, old *Subscription) bool {
 }
 
 // idleSince returns from when on nothing keeps a paused subscription from being taken over: its
-// attempts have no lease, and no fault disturbs either group.
+// attempts have no lease, and no fault disturbs the new group.
 func (s *State) idleSince(old *Subscription) time.Duration {
-	ofOld, _ := s.undisturbedSince(old.Group)
-	ofNew, _ := s.undisturbedSince(old.successor)
-	since := max(old.pauseChanged, ofOld, ofNew)
+	undisturbed, _ := s.undisturbedSince(old.successor)
+	since := max(old.pauseChanged, undisturbed)
 	for _, a := range s.Attempts {
 		if a.Group != old.Group || a.Topic != old.Topic {
 			continue

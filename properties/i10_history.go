@@ -115,6 +115,26 @@ func checkLeftoverGoes(s *State, a *Attempt) {
 	}
 }
 
+// checkLeftoverEnds judges an attempt that is still pending at the end of the run, although its
+// delivery has ended. A replica looks for such attempts every few leases, at worst one at a time.
+func checkLeftoverEnds(s *State, a *Attempt) {
+	d, sub := s.DeliveryOf(a.DeliveryID), s.SubscriptionOf(a.Group, a.Topic)
+	if d == nil || !d.Terminal() || sub == nil || sub.paused || sub.gone {
+		return
+	}
+	rounds := 2
+	for _, other := range s.Attempts {
+		if other.Group == a.Group && other.Status == "pending" {
+			rounds++
+		}
+	}
+	pace := s.paceOf(a.Group)
+	bound := time.Duration(rounds)*(protocol.SweepLeases*pace.lock+pace.poll) + s.setBack
+	if s.wasServedFor(sub, max(d.lastWrite.at, a.Due, a.LockedUntil), bound) {
+		s.Violate("expected attempt %d, which has outlasted delivery %s, to end within %v; saw it stay pending", a.Number, d.ID, bound)
+	}
+}
+
 // checkAttemptOutlasts judges the expiry that an attempt of an ended delivery has just got.
 func checkAttemptOutlasts(s *State, attempt *Attempt) {
 	delivery := s.DeliveryOf(attempt.DeliveryID)

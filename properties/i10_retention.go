@@ -293,6 +293,11 @@ func (d *retentionChecker) Finish(s *State) {
 			checkCollected(s, event)
 		}
 	}
+	for _, attempt := range s.Attempts {
+		if attempt.Status == "pending" && !attempt.Gone {
+			checkLeftoverEnds(s, attempt)
+		}
+	}
 	for _, delivery := range s.Deliveries {
 		if delivery.Terminal() && !delivery.Gone && !(delivery.kept && delivery.failed()) {
 			checkHistoryGoes(s, delivery)

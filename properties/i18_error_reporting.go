@@ -12,12 +12,15 @@ import (
 )
 
 // A failure is a command that fails and is not retried, or a handler's outcome that is discarded
-// because its lease was lost.
+// because its lease was lost. So is an event that ExpireUnfinished lets go before its group has
+// discovered it.
 var errorReporting = Property{
 	ID: "I18", Name: "heard", Conformance: true,
 	Statement: "Every failure is returned to the caller or reported to OnError, " +
 		"unless the process dies or the engine closes first.",
-	New: func() Checker { return &errorReportingChecker{reaped: map[string]bool{}, loops: map[int]bool{}} },
+	New: func() Checker {
+		return &errorReportingChecker{reaped: map[string]bool{}, loops: map[int]bool{}, toldOfLoss: map[string]time.Duration{}}
+	},
 }
 
 type errorReportingChecker struct {
@@ -25,6 +28,8 @@ type errorReportingChecker struct {
 	outcomes []*Handler       // that have returned, unless reported as discarded
 	reaped   map[string]bool  // attempts that were taken from their worker
 	loops    map[int]bool     // the engine's background tasks
+	// toldOfLoss is when a replica of each group has last reported undiscovered events.
+	toldOfLoss map[string]time.Duration
 }
 
 type commandFailure struct {
@@ -157,6 +162,11 @@ func (u *errorReportingChecker) callReturned(s *State, event *journal.Event) {
 
 // reported drops the failures whose step the report names, and the outcomes that it may be about.
 func (u *errorReportingChecker) reported(s *State, process int, report string) {
+	if causeUndiscovered.in(report) {
+		for _, e := range s.enginesOf(process) {
+			u.toldOfLoss[e.Group] = s.Now
+		}
+	}
 	names := func(step store.Point) bool { return strings.Contains(report, string(step)) }
 	s.verdict.Checked += len(u.take(func(f commandFailure) bool {
 		return f.process == process && !f.ofCaller && (names(store.Point(f.point)) ||
@@ -195,4 +205,23 @@ func (u *errorReportingChecker) closing(s *State, process int, closes func(task 
 	}
 }
 
-func (*errorReportingChecker) Finish(*State) {}
+// Finish judges the events that the collector has deleted before a group that was owed them had a
+// delivery. A replica must report that within a lease and a few polls.
+func (u *errorReportingChecker) Finish(s *State) {
+	for _, event := range s.Events {
+		for _, sub := range s.Subscriptions {
+			isOwed := event.collected && event.Acknowledged && s.Deserves(sub, event) && sub.successor == "" && !s.removedFrom(sub.Topic)
+			if !isOwed || !s.hasAskedForLoss(sub.Group) || firstDelivery(s, sub.Group, event.ID) != nil {
+				continue
+			}
+			pace := s.paceOf(sub.Group)
+			if !s.wasServedFor(sub, event.goneAt, pace.lock+pollsToStart*pace.poll) {
+				continue
+			}
+			s.checked()
+			if at, told := u.toldOfLoss[sub.Group]; !told || at < event.Stored {
+				s.Violate("expected a replica of group %s to report that event %s has expired undiscovered; saw none", sub.Group, event.ID)
+			}
+		}
+	}
+}

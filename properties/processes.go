@@ -51,8 +51,8 @@ type Engine struct {
 	keepsUnfinished bool // it has not asked for ExpireUnfinished
 	closing         bool // the journal has its own Close
 	died            bool
-	// subscribedAt is when Subscribe last returned for each topic. storedOptionsAt is when the engine
-	// last wrote its options into a subscription, which it may do although Subscribe then fails.
+	// subscribedAt is when Subscribe last returned for each topic. storedOptionsAt is when the
+	// engine last wrote its options into a subscription, which it may do although Subscribe fails.
 	subscribedAt    map[string]time.Duration
 	storedOptions   bool
 	storedOptionsAt time.Duration

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 // service records the subscribers of all groups.
@@ -82,4 +83,13 @@ func (s *State) servedUntil(group, topic string) time.Duration {
 		return s.Now
 	}
 	return period.to
+}
+
+// wasServedFor reports whether a subscription has had an undisturbed subscriber for a span of time
+// after the given one.
+func (s *State) wasServedFor(sub *Subscription, after, span time.Duration) bool {
+	undisturbed, _ := s.undisturbedSince(sub.Group)
+	since := max(after, undisturbed, s.servedSince(sub.Group, sub.Topic))
+	span += s.slack + s.stallTime(allProcesses, since, s.Now) + 2*protocol.SkippedPolls(s.Now)
+	return s.servedUntil(sub.Group, sub.Topic)-since > span
 }

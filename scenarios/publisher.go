@@ -128,12 +128,15 @@ func (w Workload) inTransaction(
 	}
 }
 
-// unorderedIDs puts the random end of each ID first. A legacy event's ID and date are two readings
-// of a clock, so the engine may not rely on their being in the same order.
+// unorderedIDs puts the random end of about half of the IDs first. A legacy event's ID and date are
+// two readings of a clock, so the engine may not rely on their being in the same order.
 type unorderedIDs struct{ simulatedHost }
 
 func (h unorderedIDs) NewID() string {
 	id := h.simulatedHost.NewID()
+	if id[len(id)-1]%2 == 0 {
+		return id
+	}
 	return id[28:] + id[8:28] + id[:8]
 }
 

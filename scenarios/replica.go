@@ -62,7 +62,7 @@ func (r replica) upgraded() bool { return r.Upgrade && r.number == r.Replicas-1 
 func (r replica) consume(ctx context.Context, p *sim.Process) error {
 	startAt := r.JoinAt
 	if r.group > 0 {
-		startAt = max(startAt, r.LaterGroupsAt)
+		startAt = max(startAt, r.LaterGroupsAt+time.Duration(r.group-1)*r.GroupsApart)
 	}
 	if r.upgraded() {
 		startAt = max(startAt, r.UpgradeAt)

@@ -169,6 +169,8 @@ type Workload struct {
 	JoinAt time.Duration
 	// LaterGroupsAt is when the groups after the first start. Default: with the first.
 	LaterGroupsAt time.Duration
+	// GroupsApart is how much later the third group starts than the second. Default 0.
+	GroupsApart time.Duration
 	// LaterGroupsTake is how long their handlers take. Default: as long as those of the first.
 	LaterGroupsTake time.Duration
 	// Surge checks that no fault has cost a replica a worker. When everything is delivered and the

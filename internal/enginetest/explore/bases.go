@@ -56,7 +56,7 @@ func keyBases() []Base {
 
 // upkeepBases reach the steps that need a wrong clock, a slow collector or an old group.
 func upkeepBases() []Base {
-	const late = protocol.DeployWindow + time.Minute
+	const late = protocol.DeployWindow + 2*time.Minute
 	return []Base{
 		{
 			Name: "clock set back", Started: true,

@@ -44,6 +44,7 @@ func mixedGroups() (all []Mutant) {
 			Command: at(withoutFilter("consumerGroup"), m.point),
 		})
 	}
+	all[len(all)-1].Known = leftoverSeed
 	disjoint := scenarios.Workload{Replicas: 2, Partial: true, Topics: []scenarios.TopicLoad{
 		{Name: "a", Options: unordered, Events: 2, Do: long.Do}, {Name: "b", Options: unordered, Events: 2, Do: long.Do},
 	}}
@@ -81,6 +82,9 @@ var leavesLeftover = []faults.Fault{
 		Occurrence: 1, Span: 9 * time.Minute,
 	},
 }
+
+// leftoverSeed is a schedule under which leavesLeftover does so, and the other group sweeps first.
+const leftoverSeed = 4
 
 // shortRetention removes deliveries while a process that has read them is paused.
 var shortRetention = scenarios.Workload{

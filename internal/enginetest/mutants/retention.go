@@ -136,7 +136,10 @@ var ofRetentionFences = []Mutant{
 	},
 	{
 		Name: "deleted-under-new-group", What: "discovery does not keep an event that the collector is about to delete", Caught: "I1",
-		Workload: scenarios.Workload{Groups: 2, LaterGroupsAt: 80 * time.Second, LockTimeout: slowLease, EventRetention: briefly, RunUntil: 2 * time.Minute},
+		Workload: scenarios.Workload{
+			Groups: 2, LaterGroupsAt: 80 * time.Second, LockTimeout: slowLease, EventRetention: briefly, RunUntil: 2 * time.Minute,
+			Topics: []scenarios.TopicLoad{{Events: 2, Together: 2}},
+		},
 		Faults: []faults.Fault{lateDeletion, {
 			Kind: faults.Crash, Process: "shipping-worker-1", Point: string(protocol.DeliveryCreate), Position: faults.After,
 			Occurrence: 1, Span: 2 * time.Minute,

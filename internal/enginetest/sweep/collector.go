@@ -46,6 +46,7 @@ func collectorLoads(seed uint64) (all []*load) {
 		func(l *load) { // the event is deleted while its group is down, which then reports the gap
 			l.Workload.ExpireUnfinished = true
 			l.Workload.PublishAt = 2 * time.Second
+			l.Workload.StayFor = 3 * lease
 			l.Plan.Faults = append(l.Plan.Faults, faults.Fault{
 				Kind: faults.Crash, Process: "worker-1", Point: string(protocol.ReconcileScan), Position: faults.After,
 				Occurrence: 1, Span: 3 * lease,

@@ -238,8 +238,35 @@ var decisiveRuns = []decisiveRun{
 		faults: []string{"drop-notifications process=worker-1 count=2"},
 	},
 	{
-		why:      "a topic's first group starts late, when another topic has a group",
-		workload: scenarios.Workload{DefaultStart: true, JoinAt: 20 * time.Second, Topics: topics{{Name: "first"}, {Name: "second"}}},
+		why: "a topic's first group starts late, when another topic has had a group since an earlier deploy",
+		workload: scenarios.Workload{
+			DefaultStart: true, Replicas: 2, Partial: true, Upgrade: true, UpgradeAt: 20 * time.Minute, PollInterval: time.Minute,
+			RunUntil: 21 * time.Minute, Topics: topics{{Name: "first"}, {Name: "second"}},
+		},
+	},
+	{
+		why: "a frozen worker renews its expired lease before the reap arrives",
+		workload: scenarios.Workload{Replicas: 2, Topics: topics{{
+			Options: options{Unordered: true}, Do: scenarios.Work{Time: time.Minute, Stubborn: true},
+		}}},
+		faults: []string{
+			"freeze process=any point=attempt.heartbeat position=before span=24s",
+			"stall process=any point=attempt.reap position=before span=6s",
+		},
+	},
+	{
+		why: "an attempt is snoozed just after the clock is set back, while others wait",
+		workload: scenarios.Workload{Workers: 1, JoinAt: time.Second, Topics: topics{{
+			Events: 4, Together: 4, Options: options{Unordered: true},
+			Do: scenarios.Work{Time: 3 * time.Second, SnoozeUntil: 30 * time.Second},
+		}}},
+		faults: []string{"clock-back process=any point=event.publish position=before span=1m"},
+	},
+	{
+		why: "an operator dismisses the failures of several keys",
+		workload: scenarios.Workload{ReviewAt: lease, Dismisses: true, Topics: topics{{
+			Events: 4, OrderingKeys: 2, Options: options{OrderByKey: true}, Do: scenarios.Work{FailUntil: lease / 2, Permanent: true},
+		}}},
 	},
 	{
 		why:      "a collector cannot read the groups of an event that waits for one that is down",
@@ -334,20 +361,20 @@ var decisiveRuns = []decisiveRun{
 			"crash process=any point=handler.start position=after occurrence=4 span=1s",
 		},
 	},
-	{why: "many failures with a TTL wait for longer than it", workload: failuresWithTTL(8, 40*time.Minute, false)},
+	{why: "many failures with a TTL wait for longer than it", workload: failuresWithTTL(20, 40*time.Minute, false)},
 	{
-		why: "the removal of a failure's TTL arrives after its retry", workload: failuresWithTTL(1, 130*time.Second, false),
+		why: "the removal of a failure's TTL arrives after its retry", workload: failuresWithTTL(1, 70*time.Second, false),
 		faults: []string{"late-command process=any point=retention.delivery span=1m"},
 	},
 	{
-		why: "the removal of a failure's TTL arrives after its dismissal", workload: failuresWithTTL(1, 130*time.Second, true),
+		why: "the removal of a failure's TTL arrives after its dismissal", workload: failuresWithTTL(1, 70*time.Second, true),
 		faults: []string{"late-command process=any point=retention.delivery span=1m"},
 	},
 }
 
 // datedFailure has two failed attempts with a TTL, which an operator retries.
 var datedFailure = scenarios.Workload{
-	ExpiringReplica: true, ReviewAt: 20 * time.Second, StayFor: time.Minute,
+	ExpiringReplica: true, PublishAt: 2 * poll, ReviewAt: 20 * time.Second, StayFor: time.Minute,
 	Topics: topics{{Options: options{MaxRetries: 1}, Do: scenarios.Work{FailUntil: 10 * time.Second}}},
 }
 

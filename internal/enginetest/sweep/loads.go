@@ -159,8 +159,28 @@ func loadsOf(seed uint64) (all []*load) {
 	for number := range combinations(enumerated) {
 		all = append(all, drawLoad(rand.New(rand.NewPCG(seed, uint64(number))), number, drawn))
 	}
-	return slices.Concat(all, fixedLoads(seed), extremeLoads(seed), lastingLoads(seed), timedLoads(seed),
-		collectorLoads(seed), retiredLoads(seed))
+	written := slices.Concat(fixedLoads(seed), collectorLoads(seed))
+	return slices.Concat(all, written, withBystanders(written), extremeLoads(seed), lastingLoads(seed), timedLoads(seed),
+		retiredLoads(seed))
+}
+
+// withBystanders returns copies of the loads that have a further group, and a second topic like
+// their first. A command that forgets its group or its topic then meets their documents.
+func withBystanders(loads []*load) (all []*load) {
+	for _, l := range loads {
+		crowded := *l
+		crowded.traits = 1
+		crowded.Workload.Groups = max(1, l.Workload.Groups) + 1
+		crowded.Workload.GroupsApart = time.Second
+		crowded.Workload.Topics = slices.Clone(l.Workload.Topics)
+		if len(l.Workload.Topics) == 1 {
+			other := *l.topic()
+			other.Name = "refunds"
+			crowded.Workload.Topics = append(crowded.Workload.Topics, other)
+		}
+		all = append(all, &crowded)
+	}
+	return all
 }
 
 // neededBases reach the steps that no drawn load does: the user's queries, the review of an
