@@ -5,6 +5,7 @@ package sweep
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -47,12 +48,12 @@ func publishLegacyEvents(publishers int) func(*load) {
 // busyFor exceeds all that a takeover may wait for.
 const busyFor = 6 * lease
 
-// besideACopy has the same events in a topic that stays with the old group.
+// besideACopy has the same events, with earlier stamps, in a topic that stays with the old group.
 func besideACopy(l *load) {
 	other := *l.topic()
 	other.Name = "refunds"
 	other.Stays = true
-	l.Workload.Topics = append(l.Workload.Topics, other)
+	l.Workload.Topics = slices.Insert(l.Workload.Topics, 0, other)
 }
 
 func besideABusyTopic(l *load) {
