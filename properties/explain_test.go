@@ -40,7 +40,7 @@ func explain(j *journal.Journal, v properties.Violation) string {
 			e.Time, j.ProcessName(e.Process), write.Point, collection, describeChange(before, write.Document)))
 	}
 	return fmt.Sprintf("%s\nthe guarantee: %s\nthe last writes before it; internal/protocol/steps.go has the commands' names:\n%s",
-		v, properties.StatementOf(v), strings.Join(lines[max(0, len(lines)-shownWrites):], "\n"))
+		v, properties.StatementOf(v.Property), strings.Join(lines[max(0, len(lines)-shownWrites):], "\n"))
 }
 
 // eventsIn returns the events that a text names, also by a delivery or an attempt.

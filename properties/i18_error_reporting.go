@@ -210,8 +210,9 @@ func (u *errorReportingChecker) closing(s *State, process int, closes func(task 
 func (u *errorReportingChecker) Finish(s *State) {
 	for _, event := range s.Events {
 		for _, sub := range s.Subscriptions {
-			isOwed := event.collected && event.Acknowledged && s.Deserves(sub, event) && sub.successor == "" && !s.removedFrom(sub.Topic)
-			if !isOwed || !s.hasAskedForLoss(sub.Group) || firstDelivery(s, sub.Group, event.ID) != nil {
+			isOwed := event.collected && event.Acknowledged && s.Deserves(sub, event) && sub.created < event.goneAt
+			isStanding := sub.successor == "" && !s.removedFrom(sub.Topic)
+			if !isOwed || !isStanding || !s.hasAskedForLoss(sub.Group) || firstDelivery(s, sub.Group, event.ID) != nil {
 				continue
 			}
 			pace := s.paceOf(sub.Group)

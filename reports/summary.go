@@ -166,6 +166,9 @@ func (s *Summary) WriteText(out io.Writer) error {
 		for _, violation := range p.Violations {
 			fmt.Fprintf(&b, "  FAIL  %s\n", names.Abbreviate(violation))
 		}
+		if statement := properties.StatementOf(p.ID); len(p.Violations) > 0 && statement != "" {
+			fmt.Fprintf(&b, "        the guarantee: %s\n", statement)
+		}
 	}
 	fmt.Fprintf(&b, "\njournal   %s (%d steps)\n", s.Hash, s.Steps)
 	if s.Reproduce != "" {

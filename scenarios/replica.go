@@ -151,8 +151,7 @@ func (r replica) subscribeExpectingRefusal(ctx context.Context, eng *engine.Engi
 	topic := r.topics()[0]
 	_, err := engine.NewTopic[Order](topic.Name).Subscribe(ctx, eng, topic.Options,
 		func(context.Context, engine.Event[Order]) error { return nil })
-	var refused *engine.ConfigurationError
-	if errors.As(err, &refused) || errors.Is(err, engine.ErrClosed) {
+	if _, refused := errors.AsType[*engine.ConfigurationError](err); refused || errors.Is(err, engine.ErrClosed) {
 		return nil
 	}
 	return err

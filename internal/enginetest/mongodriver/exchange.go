@@ -323,18 +323,18 @@ func (e *exchange) watch(stream *mongosim.Stream) wire.Events {
 
 // result is what the driver sees of the exchange.
 func (e *exchange) result(err error) ([]byte, error) {
-	var refused *store.Error
+	refused, isRefused := errors.AsType[*store.Error](err)
 	switch {
 	case errors.Is(err, store.ErrUnknownOutcome), err != nil && e.context.Err() != nil && e.reply == nil:
 		return nil, err
 	case e.failure != nil:
 		return nil, e.failure
-	case e.isInjectedConflict(err) && errors.As(err, &refused):
+	case e.isInjectedConflict(err) && isRefused:
 		labelled := *refused
 		labelled.Labels = []string{store.LabelTransientTransaction}
 		e.transient = true
 		return e.link().Refuse(e.request, &labelled)
-	case e.reply == nil && errors.As(err, &refused):
+	case e.reply == nil && isRefused:
 		return e.link().Refuse(e.request, refused)
 	}
 	return e.reply, nil

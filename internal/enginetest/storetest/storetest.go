@@ -93,8 +93,8 @@ func (f *fixture) run(c store.Command) store.Reply {
 func (f *fixture) wantRefusal(c store.Command, codes ...int32) *store.Error {
 	f.Helper()
 	_, err := f.try(c)
-	var serverErr *store.Error
-	if !errors.As(err, &serverErr) {
+	serverErr, ok := errors.AsType[*store.Error](err)
+	if !ok {
 		f.Fatalf("%s: got error %v, want a server error with code %v", c.Kind, err, codes)
 	}
 	if !slices.Contains(codes, serverErr.Code) {

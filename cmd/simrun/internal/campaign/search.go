@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
+	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -171,7 +172,11 @@ func (r *searchResult) writeText(out io.Writer) error {
 		fmt.Fprintf(&b, "FAIL  %s\n      found in: %s; shrunk to %d faults and %d choices:\n",
 			reports.Abbreviate(f.failure.Outcome.Journal, f.Violation), f.Where,
 			len(f.failure.Outcome.Plan.Faults), len(f.failure.Outcome.Plan.Choices))
-		fmt.Fprintf(&b, "      %s\n\n", strings.Join(f.Plan, "\n      "))
+		fmt.Fprintf(&b, "      %s\n", strings.Join(f.Plan, "\n      "))
+		if statement := properties.StatementOf(f.Violation); statement != "" {
+			fmt.Fprintf(&b, "      the guarantee: %s\n", statement)
+		}
+		b.WriteString("\n")
 		if err := reports.Timeline(&b, f.failure.Outcome.Journal); err != nil {
 			return err
 		}
