@@ -35,7 +35,7 @@ const (
 )
 
 // notCovered is the length of notCoveredList. It may only fall.
-const notCovered = 47
+const notCovered = 35
 
 func TestTheMutantsThatAreNotCoveredOnlyBecomeFewer(t *testing.T) {
 	if got := len(readList(t, notCoveredList)); got != notCovered {

@@ -311,7 +311,8 @@ func (b *recoveryChecker) bound(s *State, sub *Subscription, event *Event, touch
 		if s.scansInPages {
 			bound += s.scanTime(sub.Group)
 		}
-	case b.needsPoll || s.actedOn[sub.Group] > 0 || s.late(event) || event.restampedAt > 0:
+	// The timer of a fast clock ends before the attempt is due, so a poll has to find that.
+	case b.needsPoll || s.largestDrift() > 0 || s.actedOn[sub.Group] > 0 || s.late(event) || event.restampedAt > 0:
 		bound += pollsToStart * pace.poll
 	}
 	return bound

@@ -201,9 +201,10 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 				"saw %s give it up",
 				attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(holder.Process))
 		}
-		// A worker that gives up was cancelled, which checkCause has judged.
+		// A worker that gives up was cancelled, which checkCause has judged. The lease's date may
+		// be from a clock that was ahead.
 		if !gaveUp && s.Life(holder.Process) == holder.Life &&
-			!leaseLossExcused(s, holder.Process, s.Attempt.Before.LockedUntil) {
+			!leaseLossExcused(s, holder.Process, s.Attempt.Before.LockedUntil-s.setBack) {
 			s.Violate("expected attempt %d of delivery %s to keep its lease; "+
 				"saw worker_lost, though the faults of %s cannot cost a lease",
 				attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(holder.Process))

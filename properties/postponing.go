@@ -69,7 +69,7 @@ func checkDueDate(s *State, c *Change[Attempt], event *journal.Event) {
 	}
 	switch {
 	case c.Before == nil:
-		if now.Number == 1 && stored != nil && stored.delay > 0 && now.Due < stored.notBefore && now.Status == "pending" && !s.inheritsEndedWait(now, stored) {
+		if now.Number == 1 && stored != nil && stored.delay > 0 && now.Due < stored.notBefore-s.setBack && now.Status == "pending" && !s.inheritsEndedWait(now, stored) {
 			s.Violate("expected delayed event %s to be due at %v; saw %v", now.EventID, stored.notBefore, now.Due)
 		}
 		if old := s.inheritedWait(now); old != nil && now.Due < old.Due && s.latest(s.Now) < old.Due {

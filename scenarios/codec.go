@@ -68,7 +68,10 @@ type withCodec struct {
 
 func (s withCodec) Codec() (store.Codec, error) { return s.codec, nil }
 
-func (s withCodec) InTransaction(ctx context.Context) bool {
-	inner, ok := s.Store.(store.Transactional)
-	return ok && inner.InTransaction(ctx)
+func (s withCodec) InTransaction(ctx context.Context) bool { return inTransaction(ctx, s.Store) }
+
+// inTransaction is for the wrappers of a store, which would hide that it has transactions.
+func inTransaction(ctx context.Context, inner store.Store) bool {
+	transactional, ok := inner.(store.Transactional)
+	return ok && transactional.InTransaction(ctx)
 }

@@ -52,6 +52,8 @@ func (d datingEvents) Run(ctx context.Context, c store.Command) (store.Reply, er
 	return d.Store.Run(ctx, c)
 }
 
+func (d datingEvents) InTransaction(ctx context.Context) bool { return inTransaction(ctx, d.Store) }
+
 // withTTL turns the retention in an event's upsert into a TTL.
 func withTTL(update bson.D) (changed bson.D) {
 	for _, field := range update {
