@@ -98,6 +98,7 @@ E  executions under the guard: 1
   --    fault not triggered: crash process=any
   FAIL  side effects: 2, expected 1
   FAIL  I3 fencing, at step 5 (1s): stale
+        the guarantee: Fencing: only the current holder of a lease can act under it.
   ok    I1   no-loss
   note  I1    a crash excuses it
 
