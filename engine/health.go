@@ -21,7 +21,7 @@ import (
 // poll intervals if that is longer. The error is a [*BlockedError] if an ordered topic's head keeps
 // failing, and otherwise a [*StuckError]. A paused topic has no work that should run.
 //
-// Alert on Health. It sends up to three small queries for each topic. For a readiness probe use
+// Alert on Health. It sends up to four small queries for each topic. For a readiness probe use
 // Ready: a topic stands still in all replicas at once.
 func (e *Engine) Health(ctx context.Context) (err error) {
 	e.process.Host.Enter(func() {

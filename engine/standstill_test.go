@@ -157,15 +157,52 @@ func TestOneFailingEventAmongOthersIsNoStandstill(t *testing.T) {
 }
 
 func TestHealthNamesADelayedHeadOnlyIfAnotherEventWaits(t *testing.T) {
-	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
-		eng, _ := s.join(quietly("billing"), unset)
-		ids := s.publishAll(eng, engine.Message[string]{Delay: 2 * time.Hour})
-		s.wait(5 * time.Minute)
-		s.wantHealthy(eng, "with a lone delayed event")
-		s.publish(eng, "waits")
-		s.wait(2 * time.Minute)
-		s.wantStuck(eng, "is blocked by event "+ids[0]+", which is due at")
-	})
+	for _, order := range []engine.SubscribeOptions{unset, keyOrdered} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			eng, _ := s.join(quietly("billing"), order)
+			ids := s.publishAll(eng, engine.Message[string]{Delay: 2 * time.Hour, OrderingKey: "a"})
+			s.wait(5 * time.Minute)
+			s.wantHealthy(eng, "with a lone delayed event")
+			s.publishAll(eng, keyed("a2")...)
+			s.wait(2 * time.Minute)
+			s.wantStuck(eng, "is blocked by event "+ids[0]+", which is due at")
+		})
+	}
+}
+
+func TestHealthNamesASlowHandlerOnlyIfAnotherEventWaitsForIt(t *testing.T) {
+	patient := keyOrdered
+	patient.Timeout = 10 * time.Minute
+	for _, c := range []struct {
+		name    string
+		options engine.SubscribeOptions
+		events  []string
+		isStuck bool
+	}{
+		{"a free worker", concurrent, []string{"a1"}, false},
+		{"no free worker", concurrent, []string{"a1", "b1", "c1"}, true},
+		{"two keys", keyOrdered, []string{"a1", "b1"}, false},
+		{"one key", keyOrdered, []string{"a1", "a2"}, true},
+		{"a chosen Timeout", patient, []string{"a1", "a2", "b1", "c1"}, false},
+	} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			options := quietly("billing")
+			options.Workers = 2
+			eng := s.engine(options)
+			s.subscribe(eng, c.options, s.calls().handler(4*time.Minute))
+			s.publishAll(eng, keyed(c.events...)...)
+			s.wait(50 * time.Second)
+			s.wantHealthy(eng, "within a minute, with "+c.name)
+			s.wait(time.Minute)
+			if c.isStuck {
+				s.wantStuck(eng, "has a handler that has run for")
+			} else {
+				s.wantHealthy(eng, "with "+c.name)
+			}
+			s.wait(10 * time.Minute)
+			s.wantHealthy(eng, "afterwards, with "+c.name)
+		})
+	}
 }
 
 func TestHealthNamesARetryFromBeforeTheClockWasSetBack(t *testing.T) {

@@ -178,7 +178,7 @@ func warnOfHeldEvents(s subscription, t TopicStatus, retention time.Duration) []
 		return nil
 	case s.Successor.Group != "":
 		remedy = "remove the group, which " + s.Successor.Group + " has replaced"
-	case t.HeldAge > t.OldestAge:
+	case t.HeldAge > t.OldestAge || len(t.HeldKeys) > 0:
 		remedy = "retry or dismiss its failed deliveries"
 	default:
 		remedy = "let the group handle them, or remove it"

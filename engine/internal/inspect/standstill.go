@@ -82,9 +82,10 @@ func (t *check) isRunning() bool {
 }
 
 func (t *check) reason() (string, error) {
-	switch ran := t.since(t.Leased.StartedAt); {
-	case t.isRunning() && ran > t.handlerLimit():
-		return fmt.Sprintf("has a handler that has run for %v, with event %s", ran.Truncate(time.Second), t.Leased.EventID), nil
+	if reason, err := t.reasonOfHandler(); reason != "" || err != nil {
+		return reason, err
+	}
+	switch {
 	case t.Paused:
 		return "", nil
 	case len(t.Failed) > 0 && !t.isRecent(t.Failed[0].UpdatedAt):
@@ -136,19 +137,61 @@ func (t *check) reasonOfOutcomes() (string, error) {
 		delivery.EventID, document.Text(first.Error, "message"))), nil
 }
 
-// handlerLimit is how long a handler may run. One that the later events of an ordered topic wait
-// for gets no longer than any other cause, unless its group has chosen a Timeout.
-func (t *check) handlerLimit() time.Duration {
-	timeout := time.Duration(t.Replica.Timeout) * time.Millisecond
-	switch {
-	case timeout > 0 && timeout != lifecycle.DefaultTimeout:
-		return timeout + t.patience
-	case t.Policy.Ordered && len(t.Pending) > 1 && !t.Paused && !t.isRecent(t.Pending[1].CreatedAt):
-		return t.patience
-	case timeout < 0 && (t.Next.ID == "" || t.Next.DueAt > t.Now): // NoTimeout, and nothing waits
-		return lifecycle.MaxDuration
+// reasonOfHandler judges the handler that has run longest. If other events wait for it, it gets no
+// longer than any other cause, unless its group has chosen a Timeout.
+func (t *check) reasonOfHandler() (string, error) {
+	ran := t.since(t.Leased.StartedAt)
+	if !t.isRunning() || ran <= t.patience {
+		return "", nil
 	}
-	return lifecycle.DefaultTimeout + t.patience
+	reason := fmt.Sprintf("has a handler that has run for %v, with event %s", ran.Truncate(time.Second), t.Leased.EventID)
+	timeout := time.Duration(t.Replica.Timeout) * time.Millisecond
+	isChosen := timeout > 0 && timeout != lifecycle.DefaultTimeout
+	isDue := t.Next.ID != "" && t.Next.DueAt <= t.Now
+	switch {
+	case isChosen && ran > timeout+t.patience:
+		return reason, nil
+	case isChosen:
+		return "", nil
+	case ran > lifecycle.DefaultTimeout+t.patience && (timeout >= 0 || isDue):
+		return reason, nil
+	case t.Paused || t.isRecent(t.ResumedAt):
+		return "", nil
+	case isDue && !t.isRecent(t.Next.DueAt) && !t.isRecent(t.Ended.EndedAt) && !t.isRecent(t.Succeeded.UpdatedAt):
+		return reason, nil // no worker has become free
+	}
+	if holdsUp, err := t.holdsUpAnother(t.Leased); !holdsUp {
+		return "", err
+	}
+	return reason, nil
+}
+
+// holdsUpAnother reports whether a later event has waited for long behind the attempt's own, in
+// the order of the topic or of their key.
+func (t *check) holdsUpAnother(attempt lifecycle.Attempt) (bool, error) {
+	queue := t.Pending
+	switch {
+	case attempt.Key.Ordered:
+		reply, err := t.read(t.commands.FrontOfKey(t.Topic, attempt.Key))
+		if err != nil {
+			return false, err
+		}
+		queue = lifecycle.DecodeDeliveries(reply.Documents)
+	case !t.Policy.Ordered:
+		return false, nil
+	}
+	return len(queue) > 1 && !t.isRecent(queue[1].CreatedAt), nil
+}
+
+// reasonOfDelay judges the next attempt, if it is not due and nothing else runs.
+func (t *check) reasonOfDelay() (string, error) {
+	if t.Next.DueAt <= t.Now || t.isRunning() {
+		return "", nil
+	}
+	if holdsUp, err := t.holdsUpAnother(t.Next); !holdsUp {
+		return "", err
+	}
+	return fmt.Sprintf("is blocked by event %s, which is due at %s", t.Next.EventID, t.Next.DueAt.Time().UTC().Format(time.RFC3339)), nil
 }
 
 func (t *check) reasonOfDeliveries() (string, error) {
@@ -160,7 +203,10 @@ func (t *check) reasonOfDeliveries() (string, error) {
 		if len(t.Failed) > 0 && t.Leased.ID == "" && t.Next.ID == "" { // they wait behind a recent failure
 			return "", nil
 		}
-		return t.reasonOfAttempt(head, cmp.Or(t.Leased.ID, t.Next.ID) != ""), nil
+		if reason := t.reasonOfAttempt(head, cmp.Or(t.Leased.ID, t.Next.ID) != ""); reason != "" {
+			return reason, nil
+		}
+		return t.reasonOfDelay()
 	}
 	query := t.commands.LastAttempts([]lifecycle.Delivery{head})
 	query.Point = protocol.HealthCheck
@@ -176,14 +222,11 @@ func (t *check) reasonOfDeliveries() (string, error) {
 	if reason := t.reasonOfAttempt(head, true); reason != "" {
 		return reason, nil
 	}
-	switch {
-	case len(attempts) > 1 && !t.isRecent(max(head.UpdatedAt, head.NotBefore)):
+	if len(attempts) > 1 && !t.isRecent(max(head.UpdatedAt, head.NotBefore)) {
 		t.result.Failed, t.result.Retry = attempts[len(attempts)-2], t.Next
 		return fmt.Sprintf("is blocked by event %s, whose attempt %d has failed", head.EventID, t.result.Failed.Number), nil
-	case len(t.Pending) > 1 && t.Next.DueAt > t.Now && !t.isRecent(t.Pending[1].CreatedAt):
-		return fmt.Sprintf("is blocked by event %s, which is due at %s", head.EventID, t.Next.DueAt.Time().UTC().Format(time.RFC3339)), nil
 	}
-	return "", nil
+	return t.reasonOfDelay()
 }
 
 // reasonOfAttempt judges the attempt that is leased, or else the next one. If none exists, the

@@ -62,6 +62,14 @@ func DecodeProgress(found bson.D) Progress {
 	}
 }
 
+// FrontOfKey finds the first two deliveries in the queue of an ordering key.
+func (c *Commands) FrontOfKey(topic string, key Key) store.Command {
+	return store.Command{
+		Point: protocol.HealthCheck, Kind: store.Find, Collection: c.Deliveries, Hint: IndexKeys,
+		Filter: bson.D{c.ofGroup, is("topic", topic), is(QueuedKey, key.Name)}, Sort: byOrderKey, Limit: 2,
+	}
+}
+
 // maxUntried bounds the deliveries without an outcome that FirstTried passes over.
 const maxUntried = 100
 

@@ -139,7 +139,11 @@ func (d dialect) checkJSONNames(t reflect.Type) *lossError {
 			continue
 		}
 		stored := strings.ToLower(field.Name)
-		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		name, forJSON, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if slices.Contains(strings.Split(forJSON, ","), "string") {
+			return &lossError{path: "." + field.Name, reason: fmt.Sprintf("in an interface, this field of %v would not arrive "+
+				"as a string, unlike in JSON; give it a bson tag, or declare the data with its type", t)}
+		}
 		isRenamed := name != "" && name != stored
 		isFlattened := name == "" && field.Anonymous && hasJSONTags(field.Type)
 		if isRenamed || isFlattened {

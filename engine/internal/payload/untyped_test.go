@@ -130,6 +130,9 @@ func TestAStructThatWouldLoseItsJSONNamesIsRefusedInAnInterface(t *testing.T) {
 		"data[v].Charges[0].CustomerID": struct{ Charges []*charge }{[]*charge{{"c1"}}},
 		"data[v].Password":              &login{"secret"},
 		"data[v].Customer":              invoice{},
+		"data[v].N": struct {
+			N int `json:"n,string"`
+		}{5},
 	} {
 		err := refusalOf(map[string]any{"v": sent})
 		if err == nil || !strings.HasPrefix(err.Error(), path+" would be lost: in an interface") {
