@@ -25,6 +25,8 @@ func commandFirst(args []string) []string {
 		return args
 	case first == "h" || first == "help":
 		return []string{"--help"}
+	case first == "version":
+		return slices.Concat([]string{first}, args[1:])
 	case first == "quiet" && len(args) > 1 && !strings.HasPrefix(args[1], "-"):
 		return slices.Concat(args[1:2], args[:1], args[2:])
 	}

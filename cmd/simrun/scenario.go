@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -49,7 +50,7 @@ func (o *scenarioOptions) command() *cobra.Command {
 		Long:  `The word "run" is optional. The same seed always gives the same run.`,
 		Example: `  simrun --scenario crash-after-side-effect
   simrun --scenario failover --variant all --runs 100`,
-		Args:    noArguments,
+		Args:    o.noOperand,
 		PreRunE: o.check,
 		RunE:    o.run,
 	}
@@ -80,7 +81,19 @@ func (o *scenarioOptions) run(cmd *cobra.Command, _ []string) error {
 	return verdict(o.Run(cmd.OutOrStdout(), cmd.ErrOrStderr()))
 }
 
+// noOperand takes a single operand for the scenario's name, and says where that belongs.
+func (o *scenarioOptions) noOperand(cmd *cobra.Command, args []string) error {
+	err := noArguments(cmd, args)
+	if len(args) == 1 && o.name == "" {
+		return fmt.Errorf("%w; to name the scenario, give --scenario %s", err, args[0])
+	}
+	return err
+}
+
 func (o *scenarioOptions) check(_ *cobra.Command, _ []string) (err error) {
+	if o.name == "" {
+		return errors.New(`--scenario NAME is missing; "simrun list" shows all`)
+	}
 	r := &o.Scenario
 	if r.Scenario, err = scenarios.Lookup(o.name); err != nil {
 		if hint := suggestion(o.name, scenarioNames()); hint != "" {
