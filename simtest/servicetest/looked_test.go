@@ -6,6 +6,7 @@ package servicetest_test
 // check has a faulty twin, and a correct one that is close to it.
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -14,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	mathrand "math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -100,6 +102,151 @@ func TestLongLivedKeyThatGetsNoExpiryKeepsItsName(t *testing.T) {
 	wantFindings(t, failedCalls, open, "POST /try sets no expiry on redis:trial")
 }
 
+func TestExpiryIsComparedLikeAnyStoredTime(t *testing.T) {
+	const month = 30 * 24 * time.Hour
+	subscribing := func(usual func() time.Duration, fallback time.Duration) opener {
+		return onRedisFlow(func(db *redis.Client, _ string) error {
+			ttl := usual()
+			if do(db, "exists", "terms").Err() != nil {
+				ttl = cmp.Or(fallback, usual())
+			}
+			return db.Set(context.Background(), "plan", "pro", ttl).Err()
+		}, "/subscribe")
+	}
+	fixed := func() time.Duration { return month }
+	for fallback, harm := range map[time.Duration]string{2 * time.Hour: "earlier", 12 * month: "later"} {
+		found := wantFindings(t, failedCalls, subscribing(fixed, fallback), "POST /subscribe changes redis:plan")
+		mustContain(t, found[0].Harms[0], "redis:plan.expiry is "+harm)
+		wantFindings(t, failedCalls, knowing(found, subscribing(fixed, fallback)))
+	}
+	wantPass(t, failedCalls, ignoring(subscribing(fixed, 2*time.Hour), "redis:plan.expiry"), "")
+	wantPass(t, failedCalls, subscribing(fixed, 0), "") // each repeat renews it
+
+	for _, jitter := range []func() time.Duration{
+		func() time.Duration { return month + mathrand.N(time.Minute) },
+		func() time.Duration { return month + mathrand.N[time.Duration](2)*time.Hour },
+	} {
+		wantPass(t, failedCalls, subscribing(jitter, 0), "redis:plan.expiry")
+	}
+}
+
+// seeded stores something before the flow, by a request to /seed.
+func seeded(seed func(*redis.Client) error, serve func(*redis.Client) error) opener {
+	return changed(onRedisFlow(func(db *redis.Client, step string) error {
+		if step == "seed" {
+			return seed(db)
+		}
+		return serve(db)
+	}, "/renew"), func(s *servicetest.Service) { s.Setup = flowOf(posting("/seed")) })
+}
+
+func TestLostExpireOfAnExistingKeyIsFound(t *testing.T) {
+	const day = 24 * 60 * 60
+	extending := func(checksError bool) opener {
+		return seeded(func(db *redis.Client) error { return do(db, "setex", "plan", 30*day, "pro").Err() }, func(db *redis.Client) error {
+			if err := do(db, "expire", "plan", 365*day).Err(); checksError {
+				return err
+			}
+			return nil
+		})
+	}
+	wantFindings(t, failedCalls, extending(false), "POST /renew loses redis:plan")
+	wantPass(t, failedCalls, extending(true), "")
+
+	cart := seeded(func(db *redis.Client) error { return do(db, "sadd", "cart", "tea").Err() }, func(db *redis.Client) error {
+		err := do(db, "sadd", "cart", "milk").Err()
+		do(db, "expire", "cart", 30*day)
+		return err
+	})
+	wantFindings(t, failedCalls, cart, "POST /renew sets no expiry on redis:cart")
+}
+
+func TestChangeOfAMaskedValueIsLastingWork(t *testing.T) {
+	for name, value := range map[string]func(days int) string{
+		"hash": func(int) string { return rand.Text() },
+		"date": func(days int) string { return time.Now().AddDate(0, 0, days).Format(time.RFC3339) },
+	} {
+		storing := func(days int) func(*redis.Client) error {
+			return func(db *redis.Client) error { return do(db, "hset", "ada", name, value(days)).Err() }
+		}
+		report, err := servicetest.Explore(likely(faults.LoseCall), seeded(storing(30), storing(365)))
+		if err != nil || strings.Contains(strings.Join(report.Reasons, "\n"), "nothing lasting") {
+			t.Errorf("%s: %v, %q", name, err, report.Reasons)
+		}
+	}
+}
+
+func TestTokenOfAnAnswerMustBeStored(t *testing.T) {
+	// The handler tries once more by itself, with the token that second returns.
+	issuing := func(store func(db *redis.Client, token string) error, second func(first string) string) opener {
+		return flowing{flow: posting("/login"), serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+			token := rand.Text()
+			err := store(db, token)
+			if err != nil {
+				err = store(db, second(token))
+			}
+			return fmt.Sprintf(`{"token": %q, "request_id": %q}`, token, rand.Text()), err
+		}}.open
+	}
+	asKey := func(db *redis.Client, token string) error {
+		return do(db, "setex", "session:"+token, 86400, "ada").Err()
+	}
+	asField := func(db *redis.Client, token string) error { return do(db, "hset", "ada", "api_key", token).Err() }
+	same, another := func(first string) string { return first }, func(string) string { return rand.Text() }
+	for _, store := range []func(*redis.Client, string) error{asKey, asField} {
+		found := wantFindings(t, failedCalls, issuing(store, another), "POST /login is answered with another body.token")
+		mustContain(t, found[0].Story(), "stored nowhere")
+	}
+	wantPass(t, failedCalls, issuing(asKey, same), "")
+	replaced := ""
+	if long.Asked() { // a slow first try then overwrites the token of its retry
+		replaced = "POST /login.body.token"
+	}
+	wantPass(t, failedCalls, issuing(asField, same), replaced)
+	wantPass(t, failedCalls, issuing(func(db *redis.Client, token string) error {
+		return asKey(db, fmt.Sprintf("%x", sha256.Sum256([]byte(token))))
+	}, same), "")
+
+	// The record keeps the ID of the first try, and the retry is answered with its own.
+	wantPass(t, failedCalls, issuing(func(db *redis.Client, id string) error {
+		return do(db, "hsetnx", "order", "created_by", id).Err()
+	}, same), "POST /login.body.token")
+}
+
+func TestAnswerThatMaySayWhatWentWrongIsNamed(t *testing.T) {
+	for field, values := range map[string][2]string{"status": {"approved", "rejected"}, "message": {"720 hours left", "0 hours left"}} {
+		open := flowing{flow: posting("/apply"), serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+			value := values[0]
+			if do(db, "exists", "terms").Err() != nil {
+				value = values[1]
+			}
+			return fmt.Sprintf(`{%q: %q}`, field, value), do(db, "sadd", "applicants", "ada").Err()
+		}}.open
+		wantPass(t, failedCalls, open, "POST /apply.body."+field)
+		wantPass(t, failedCalls, ignoring(open, "POST /apply.body."+field), "")
+	}
+}
+
+func TestStoredMeasureIsBookkeepingOnlyIfItHasGrown(t *testing.T) {
+	storing := func(field string, usual, afterError any) opener {
+		return onRedisFlow(func(db *redis.Client, _ string) error {
+			value := usual
+			if do(db, "exists", "terms").Err() != nil {
+				value = afterError
+			}
+			return do(db, "hset", "import", "state", "done", field, value).Err()
+		}, "/import")
+	}
+	timed := storing("took_ms", 0, 200)
+	mustContain(t, printed(t, failedCalls, timed), "left behind", "ignore redis:import.took_ms")
+	wantPass(t, failedCalls, ignoring(timed, "redis:import.took_ms"), "")
+	for _, open := range []opener{storing("duration", 720, 0), storing("duration", "2h", "1h"), storing("entries", 2, 5)} {
+		if found := wantFindings(t, failedCalls, open, "POST /import changes redis:import"); found[0].Severity != "told success" {
+			t.Error(found[0].Story())
+		}
+	}
+}
+
 func TestOrderOfAnArrayIsComparedUnlessItIsASet(t *testing.T) {
 	storing := func(list func(db *redis.Client) []string) opener {
 		return onRedis(func(db *redis.Client, _ *http.Request) error {
@@ -139,7 +286,7 @@ func TestLastAnswerAfterAFaultIsCompared(t *testing.T) {
 	wantFindings(t, failedCalls, knowing(found, quoting(`{"cents": 0, "new": %d}`)))
 	wantPass(t, failedCalls, quoting(""), "")
 	wantPass(t, failedCalls, quoting(`{"cents": 0, "new": %d, "warning": "no price yet"}`), "POST /quote.body.cents")
-	wantPass(t, failedCalls, quoting(`{"cents": 4999, "new": %d, "warning": "the price is old"}`), "")
+	wantPass(t, failedCalls, quoting(`{"cents": 4999, "new": %d, "warning": "the price is old"}`), "POST /quote.body.warning")
 
 	// A random value is not the same in the references, even if it looks like a word in this run.
 	wantPass(t, failedCalls, flowing{flow: posting("/quote"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
@@ -164,8 +311,7 @@ func TestAnswerIsComparedAlthoughPartOfAWordLooksLikeAnExemptName(t *testing.T) 
 	for _, field := range []string{"settled_cents", "entries", "spending"} {
 		wantFindings(t, failedCalls, answering(field), "POST /quote is answered with another body."+field)
 	}
-	wantPass(t, failedCalls, answering("mailsSent"), "")
-	for _, field := range []string{"cacheTTL", "max_retries", "duration"} {
+	for _, field := range []string{"mailsSent", "cacheTTL", "max_retries", "duration"} {
 		wantPass(t, failedCalls, answering(field), "POST /quote.body."+field)
 	}
 	wantPass(t, failedCalls, ignoring(answering("duration"), "*.duration"), "")

@@ -33,7 +33,7 @@ func (c *comparison) amongAlike() []change {
 		if !isCommon(s) {
 			continue
 		}
-		if found, differs := c.timeChange(s, want[s], got[s]); differs {
+		if found, differs := c.timeChange(s.column, offsets(want[s], c.want.start), offsets(got[s], c.got.start)); differs {
 			all = append(all, found)
 		}
 		isUncommon := func(target spot) bool { return !isCommon(target) }
@@ -42,7 +42,7 @@ func (c *comparison) amongAlike() []change {
 			all = append(all, referenceChange(s, wanted, have))
 		}
 	}
-	return slices.Concat(all, c.orderChanges(), c.arrayChanges())
+	return slices.Concat(all, c.orderChanges(), c.arrayChanges(), c.expiryChanges())
 }
 
 func wordsIn(s *Snapshot, was map[string]string) words {
@@ -58,8 +58,7 @@ func wordsIn(s *Snapshot, was map[string]string) words {
 
 // timeChange allows a time to move by as much as either run has lasted. No fault can delay a write
 // by more, so a larger difference comes from another calculation.
-func (c *comparison) timeChange(s spot, want, got []replaced) (_ change, differs bool) {
-	wanted, have := offsets(want, c.want.start), offsets(got, c.got.start)
+func (c *comparison) timeChange(at column, wanted, have []time.Duration) (_ change, differs bool) {
 	for i := range min(len(wanted), len(have)) {
 		by := have[i] - wanted[i]
 		if by.Abs() <= max(c.want.lasted, c.got.lasted)+time.Second { // a time may be cut to seconds
@@ -69,8 +68,8 @@ func (c *comparison) timeChange(s spot, want, got []replaced) (_ change, differs
 		if by < 0 {
 			kind = Earlier
 		}
-		diff := fmt.Sprintf("  %s %s by %v", s.column, kind.says(), by.Abs().Round(time.Minute))
-		return change{column: s.column, kind: kind, diff: []string{diff}, isOfMark: true, movesTime: true}, true
+		diff := fmt.Sprintf("  %s %s by %v", at, kind.says(), by.Abs().Round(time.Minute))
+		return change{column: at, kind: kind, diff: []string{diff}, isOfMark: true, movesTime: true}, true
 	}
 	return change{}, false
 }

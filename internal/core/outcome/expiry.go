@@ -1,17 +1,81 @@
 package outcome
 
 // Records that the store deletes after some time. One that is lost or wrong is a difference like
-// any other. A surplus key, such as the session of a login that was retried, goes away by itself.
+// any other, and its expiry is a time like any other. A surplus key, such as the session of a login
+// that was retried, goes away by itself.
 
 import (
+	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
 // expires ends the text of such a record.
 const expires = "\x00expires"
+
+// expiryOf returns the column that stands for the expiry of a source's keys.
+func expiryOf(source string) column { return column{source, "expiry"} }
+
+// LearnExpiries takes the states of each workload's references, the plain one first. From then on,
+// the expiries on which they agree are compared. It reports whether there are any.
+func (f *Form) LearnExpiries(workloads ...[]Listing) (hasAgreed bool) {
+	f.timed = map[string]bool{}
+	isTimed := func(r state.Record) bool { return r.TTL > 0 }
+	for _, references := range workloads {
+		if len(references) < 2 || !slices.ContainsFunc(references[0].Records, isTimed) {
+			continue
+		}
+		plain := f.Apply(references[0])
+		for _, other := range f.applyAll(references[1:]) {
+			// This is less than a comparison allows, or a jitter of about that size could go
+			// unnoticed here, and be a finding there.
+			slack := (other.lasted - plain.lasted).Abs() + other.start.Sub(plain.start).Abs() + time.Second
+			isNear := func(a, b time.Duration) bool { return (a - b).Abs() <= slack }
+			for source, ttls := range sharedTTLs(plain, other) {
+				isAgreed, isKnown := f.timed[source]
+				f.timed[source] = (isAgreed || !isKnown) && slices.EqualFunc(ttls[0], ttls[1], isNear)
+			}
+		}
+	}
+	for source, isAgreed := range f.timed {
+		if f.ignored.matches(expiryOf(source).String()) {
+			delete(f.timed, source)
+		} else if isAgreed {
+			hasAgreed = true
+		}
+	}
+	return hasAgreed
+}
+
+// sharedTTLs yields the source and the sorted TTLs of each record that two snapshots have equally
+// often.
+func sharedTTLs(a, b *Snapshot) iter.Seq2[string, [2][]time.Duration] {
+	return func(yield func(string, [2][]time.Duration) bool) {
+		for text, class := range a.classes {
+			if len(class.ttls) == 0 || b.count(text) != class.count {
+				continue
+			}
+			ttls := [2][]time.Duration{slices.Sorted(slices.Values(class.ttls)), slices.Sorted(slices.Values(b.classes[text].ttls))}
+			if !yield(class.source, ttls) {
+				return
+			}
+		}
+	}
+}
+
+// expiryChanges returns the expiries that have moved. It compares the time that is left, which a
+// run can lower by no more than its length, whenever it sets or renews the key.
+func (c *comparison) expiryChanges() (all []change) {
+	for source, ttls := range sharedTTLs(c.want, c.got) {
+		if found, differs := c.timeChange(expiryOf(source), ttls[0], ttls[1]); differs && c.timed[source] {
+			all = append(all, found)
+		}
+	}
+	return all
+}
 
 // mayHaveExpired takes a record of the reference that the run lacks.
 func (c *comparison) mayHaveExpired(t *thing) bool { return t.ttl > 0 && c.got.lasted >= t.ttl }

@@ -48,6 +48,8 @@ type Form struct {
 	shuffled map[column]bool
 	// ordered has the arrays whose order is compared.
 	ordered map[column]bool
+	// timed has the sources with an expiry, and says for each whether the references agree on it.
+	timed map[string]bool
 	// uncommon has the names of the columns that a [Common] leaves out.
 	uncommon set
 	// known has records that every run leaves, by rawText. Most of a large state is of that kind.
@@ -114,6 +116,8 @@ type class struct {
 	// replaced and sequences are those of all its records.
 	replaced  []replaced
 	sequences []sequence
+	// ttls has the TTL of each of its records, if they expire.
+	ttls []time.Duration
 }
 
 // list is a key whose elements have an order.
@@ -131,7 +135,7 @@ func (f *Form) Apply(listing Listing) *Snapshot {
 		if record == nil {
 			continue
 		}
-		s.add(record)
+		s.add(record, r.TTL)
 		key := record.fields[state.KeyField]
 		if r.Position > 0 && !f.shuffled[column{source: record.source}] && !strings.Contains(key, markBegin) {
 			s.lists[list{record.source, key}] = append(s.lists[list{record.source, key}], record.text)
@@ -140,7 +144,7 @@ func (f *Form) Apply(listing Listing) *Snapshot {
 	return s
 }
 
-func (s *Snapshot) add(record *shaped) {
+func (s *Snapshot) add(record *shaped, ttl time.Duration) {
 	c := s.classes[record.text]
 	if c == nil {
 		c = &class{shaped: record}
@@ -149,6 +153,9 @@ func (s *Snapshot) add(record *shaped) {
 	c.count++
 	c.replaced = append(c.replaced, record.replaced...)
 	c.sequences = append(c.sequences, record.sequences...)
+	if ttl > 0 {
+		c.ttls = append(c.ttls, ttl)
+	}
 }
 
 // Equal reports whether two snapshots have the same records, whatever their IDs and times.
@@ -334,6 +341,13 @@ func (f *Form) Normalized() (ids, times, unchecked []string) {
 	byMark := map[string]set{anID: {}, aTime: {}, anything: {}, "": {}}
 	for c := range f.unchecked {
 		byMark[anything][strings.TrimSuffix(c.String(), anyItems)] = true
+	}
+	for source, isAgreed := range f.timed {
+		if isAgreed {
+			byMark[aTime][expiryOf(source).String()] = true
+		} else {
+			byMark[anything][expiryOf(source).String()] = true
+		}
 	}
 	for at, s := range f.slots {
 		if !f.unchecked[at.column] && !f.unchecked[column{source: at.source}] {

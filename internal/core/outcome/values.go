@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
@@ -125,7 +126,7 @@ func (f *Form) changed(c column, want, got string, hasNull bool) change {
 	result.isLink = want == anID || got == anID
 	wanted, wantErr := strconv.ParseFloat(want, 64)
 	have, gotErr := strconv.ParseFloat(got, 64)
-	result.isShorter = strings.HasPrefix(want, got) || (wantErr == nil && gotErr == nil && have < wanted)
+	result.isShorter = strings.HasPrefix(want, got) || (wantErr == nil && gotErr == nil && have < wanted) || isBriefer(got, want)
 	switch {
 	case isUnset(got):
 		result.kind = NotSet
@@ -148,6 +149,13 @@ func (f *Form) changed(c column, want, got string, hasNull bool) change {
 		result.diff = []string{"- " + c.String() + ": " + shown(want, hasNull), "+ " + c.String() + ": " + shown(got, hasNull)}
 	}
 	return result
+}
+
+// isBriefer reports whether two texts are durations such as "1h30m", and the first is the shorter.
+func isBriefer(a, b string) bool {
+	first, firstErr := time.ParseDuration(a)
+	second, secondErr := time.ParseDuration(b)
+	return firstErr == nil && secondErr == nil && first < second
 }
 
 // BothValues shows a field as the reference has it and as the run does, unless it may be a secret.

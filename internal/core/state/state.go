@@ -205,3 +205,14 @@ var logName = regexp.MustCompile(`(?i)(^|[^a-z])(logs?|audit[a-z]*|history|reque
 // IsLog reports whether a source is named like a record of requests, and not like their work.
 // Nothing else tells an audit row from an order, so this is a guess, and only for ranking.
 func IsLog(source string) bool { return HostOf(source) == "" && logName.MatchString(source) }
+
+var wordBreak = regexp.MustCompile(`(\p{Ll})(\p{Lu})|[^\pL]+`)
+
+// Words turns the path of a field, such as "body.cacheTTL", into "body cache ttl".
+func Words(path string) string { return strings.ToLower(wordBreak.ReplaceAllString(path, "$1 $2")) }
+
+var measureName = regexp.MustCompile(`took|elapsed|duration|latency|\bms$|uptime|attempt|\btries|retries|retry`)
+
+// IsMeasure reports whether a field is named like a measure of a request, such as its time or its
+// tries. Only the name tells such a field from an amount that a retry has changed.
+func IsMeasure(path string) bool { return measureName.MatchString(Words(path)) }

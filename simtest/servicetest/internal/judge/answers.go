@@ -10,29 +10,23 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
-// These match the result of wordsOf. A short word must stand alone, since "settled" has "ttl" in
-// it, and "spending" has "pending".
+// These match the result of state.Words. A short word must stand alone, since "settled" has "ttl"
+// in it, and "spending" has "pending".
 var (
 	// progressField matches the fields in which an answer says how the request has gone.
 	progressField = regexp.MustCompile(`status|\blocation|message|\berr|error|warn|degraded|partial|stale|fallback|` +
 		`cache|queued|\bpending|\b(un|re)?sent\b|notified|delivered|created|duplicate|already|replay`)
 	// verdictField matches those that do so by a word, and may have an amount instead.
 	verdictField = regexp.MustCompile(`^body$|state|result|outcome|source`)
-	// effortField matches those that measure the request itself.
-	effortField = regexp.MustCompile(`took|elapsed|duration|latency|\bms$|expires|uptime|attempt|\btries|retries|retry`)
 	// countdownField matches those that say how much time is left. Any delay changes them.
-	countdownField = regexp.MustCompile(`\b(p?ttl|expires in|retry after|` +
+	countdownField = regexp.MustCompile(`\b(p?ttl|expires|retry after|` +
 		`(time|ms|secs?|seconds|minutes) (left|remaining)|remaining (time|ms|secs?|seconds|minutes))\b`)
 )
-
-var wordBreak = regexp.MustCompile(`(\p{Ll})(\p{Lu})|[^\pL]+`)
-
-// wordsOf turns a path such as "body.cacheTTL" into "body cache ttl".
-func wordsOf(path string) string { return strings.ToLower(wordBreak.ReplaceAllString(path, "$1 $2")) }
 
 // wrongAnswers is for a run that has left the usual state.
 func (l *Library) wrongAnswers(got *observed.Observation, id scene.ID) (all []outcome.Outcome) {
@@ -53,7 +47,7 @@ func (l *Library) wrongAnswers(got *observed.Observation, id scene.ID) (all []ou
 			return p.From <= s.Answered().Time && s.Copies[0].Submitted.Time <= p.To
 		}
 		if s.Copies[0].IsAccepted && slices.ContainsFunc(got.Disturbance.Periods, isHit) {
-			wrong, tolerated := l.wrongAnswer(s, i, usual)
+			wrong, tolerated := l.wrongAnswer(got, s, i, usual)
 			add(wrong)
 			add(tolerated)
 		}
@@ -61,10 +55,10 @@ func (l *Library) wrongAnswers(got *observed.Observation, id scene.ID) (all []ou
 	return all
 }
 
-// wrongAnswer returns the fields that have another value than every reference gives them. The
-// answer to a repeat is right too, since a client or a driver may have retried. A field is only
-// tolerated if the fault may be a good reason for its value.
-func (l *Library) wrongAnswer(s observed.Step, index int, usual *Reference) (wrong, tolerated []outcome.Difference) {
+// wrongAnswer returns the fields that have another value than every reference gives them, or one
+// that is stored nowhere. The answer to a repeat is right too, since a client or a driver may have
+// retried. If the fault may be a good reason for its value, a field is tolerated as uncompared.
+func (l *Library) wrongAnswer(got *observed.Observation, s observed.Step, index int, usual *Reference) (wrong, tolerated []outcome.Difference) {
 	first := usual.Plain.Steps[index]
 	told, want := l.fieldsOf(s), l.fieldsOf(first)
 	again := want
@@ -77,30 +71,33 @@ func (l *Library) wrongAnswer(s observed.Step, index int, usual *Reference) (wro
 		return told[path] == again[path] || isRandom
 	})
 	isUnjudged := func(path string) bool {
-		isMeasure := effortField.MatchString(wordsOf(path)) || countdownField.MatchString(wordsOf(path))
+		isMeasure := state.IsMeasure(path) || countdownField.MatchString(state.Words(path))
 		countsTries := again[path] != want[path] && s.Copies[0].Tries > 1
 		return isMeasure || countsTries || !l.agreeOn(usual, index, path)
 	}
-	// An answer that says what has gone wrong is true, although it is not the usual one.
+	// An answer that says what has gone wrong may be true, although it is not the usual one.
 	isCandid := func(path string) bool {
 		_, isUsual := want[path]
 		isWords := figure.FindString(told[path]) != told[path]
-		isVerdict := progressField.MatchString(wordsOf(path)) || (isWords && verdictField.MatchString(wordsOf(path)))
+		isVerdict := progressField.MatchString(state.Words(path)) || (isWords && verdictField.MatchString(state.Words(path)))
 		return !isUnjudged(path) && (!isUsual || isVerdict)
+	}
+	saysSo := slices.ContainsFunc(paths, isCandid)
+	add := func(d outcome.Difference, path string, mayBeRight bool) {
+		if mayBeRight || saysSo {
+			tolerated = append(tolerated, uncompared(d, s, path))
+		} else {
+			wrong = append(wrong, d)
+		}
 	}
 	for _, path := range paths {
 		d := outcome.WrongAnswer.Of(s.Name, path)
 		d.Diff = told.beside(want, path)
-		switch {
-		case isCandid(path):
-			d.Source = s.Route
-			d.Tolerated = "after a fault, an answer says that something is not as usual, for"
-			tolerated = append(tolerated, d)
-		case isUnjudged(path) || slices.ContainsFunc(paths, isCandid):
-			tolerated = append(tolerated, uncompared(d, s, path))
-		default:
-			wrong = append(wrong, d)
-		}
+		add(d, path, isUnjudged(path))
+	}
+	for _, path := range l.unstoredFields(got, s, index, usual) {
+		d := outcome.WrongAnswer.Of(s.Name, path).Because("its value is stored nowhere, whereas each run without faults has stored the one that it answers with")
+		add(d, path, mayStoreAnother(got))
 	}
 	return wrong, tolerated
 }
@@ -119,7 +116,7 @@ func (l *Library) otherCountdowns(race *observed.Race, orders []*Reference) (all
 		told := l.fieldsOf(s)
 		for _, path := range slices.Sorted(maps.Keys(told)) {
 			isAlike := func(other reply) bool { return other[path] == told[path] }
-			if len(usual) > 0 && countdownField.MatchString(wordsOf(path)) && !slices.ContainsFunc(usual, isAlike) {
+			if len(usual) > 0 && countdownField.MatchString(state.Words(path)) && !slices.ContainsFunc(usual, isAlike) {
 				all = append(all, uncompared(outcome.WrongAnswer.Of(s.Name, path), s, path))
 			}
 		}

@@ -61,6 +61,8 @@ type Reference struct {
 	// request changes, and then those of its second.
 	Start, Alone *outcome.Snapshot
 	work         [2][]string
+	// stored has the paths of each step's answer whose random values every sample has stored.
+	stored map[int][]string
 }
 
 // Learn finds the form in which the samples of each reference are equal, and adds the references.

@@ -37,3 +37,11 @@ func (l *Library) isInOrder(got *observed.Observation, id scene.ID) bool {
 	overlaps := func(s observed.Step) bool { return slices.ContainsFunc(s.Copies[1:], s.Copies[0].Overlaps) }
 	return got.Race == nil && usual.Plain.Race == nil && len(sent) == len(usual.Plain.Sent()) && !slices.ContainsFunc(sent, overlaps)
 }
+
+// ChangesMaskedValue reports whether the reference moves a time or replaces a random value that was
+// stored before it began.
+func (r *Reference) ChangesMaskedValue() bool {
+	movesTime := func(d outcome.Difference) bool { return d.Kind == outcome.Later || d.Kind == outcome.Earlier }
+	whole := outcome.Course{Before: r.Plain.Before, After: r.Plain.State, End: r.Plain.State}
+	return slices.ContainsFunc(r.Form.Compare(nil, r.Before, r.Ends[0]), movesTime) || len(r.Form.Renewals(whole)) > 0
+}

@@ -64,7 +64,7 @@ func (l *Library) fieldsOf(s observed.Step) reply {
 func (l *Library) replyOf(s observed.Step, control Control) reply {
 	fields := l.fieldsOf(s)
 	maps.DeleteFunc(fields, func(path, _ string) bool {
-		return control.hasHold(outcome.OtherReply.Of("", path)) || countdownField.MatchString(wordsOf(path))
+		return control.hasHold(outcome.OtherReply.Of("", path)) || countdownField.MatchString(state.Words(path))
 	})
 	return fields
 }

@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// retryField matches a counter of tries, and the last error. Only its name tells such a field from
-// a balance that a retry has changed twice.
-var retryField = regexp.MustCompile(`(?i)(retr(y|ies)|attempts?|tries|fail(ure)?s?|errors?|err)(_?(count|made|message|msg|text))?$`)
+// errorField matches the last error, and a counter of errors.
+var errorField = regexp.MustCompile(`(?i)(fail(ure)?s?|errors?|err)(_?(count|made|message|msg|text))?$`)
 
 // markBookkeeping overrides the class.
 func (h harm) markBookkeeping() {
@@ -24,9 +24,10 @@ func (h harm) markBookkeeping() {
 	}
 }
 
+// isOfRetry holds if only measures and errors of the request differ, and none has fallen.
 func isOfRetry(it *item) bool {
-	isOther := func(field string) bool { return !retryField.MatchString(field) }
-	hasGrown := !hasChange(it, outcome.Lower, outcome.NotSet, outcome.Lacks)
+	isOther := func(field string) bool { return !state.IsMeasure(field) && !errorField.MatchString(field) }
+	hasGrown := !it.record.IsShorter && !hasChange(it, outcome.Lower, outcome.NotSet, outcome.Lacks)
 	return len(it.record.Fields) > 0 && hasGrown && !slices.ContainsFunc(it.record.Fields, isOther)
 }
 

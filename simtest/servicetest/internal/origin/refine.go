@@ -67,9 +67,12 @@ func (t *tracer) refine(items []*item) {
 	}
 }
 
-// usuallyExpires does not hold for a pattern that also has keys without an expiry.
+// usuallyExpires does not hold for a pattern that also has keys without an expiry, unless a step
+// replaces those by ones that expire.
 func (t *tracer) usuallyExpires(source string) bool {
-	hasOthers := func(task Task) bool { return task.count(source, func(r outcome.Record) bool { return !r.Expires }) > 0 }
+	hasOthers := func(task Task) bool {
+		return task.count(source, func(r outcome.Record) bool { return !r.Expires && !(r.IsExtra() && task.made(source) > 0) }) > 0
+	}
 	return slices.Contains(t.work.Expiring, source) && !slices.ContainsFunc(t.work.Steps, hasOthers)
 }
 

@@ -90,7 +90,7 @@ func (l *learner) playReferences() error {
 	if err := l.learnPeriodic(slow); err != nil {
 		return err
 	}
-	if err := l.learnArrays(); err != nil {
+	if err := l.learnAgreed(); err != nil {
 		return err
 	}
 	l.describe()

@@ -53,6 +53,9 @@ func (l *learner) learnOrders() error {
 	}
 	l.Library.Form = l.Library.Learn(&l.Approvals.Ignored, withStart(l.startSamples, referencesOf(l.orders))...)
 	l.Library.LearnReplies(referencesOf(l.orders)...)
+	if len(l.orders) > 0 && l.orders[0].race == nil {
+		l.Library.LearnStored(l.orders[0].Reference, statesOf(l.orders[0].probes))
+	}
 	return nil
 }
 

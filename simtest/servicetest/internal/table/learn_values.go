@@ -1,7 +1,7 @@
 package table
 
 // What the references agree on although their canonical states do not show it: the order of an
-// array, and that a step replaces a random value.
+// array, the expiry of a key, and that a step replaces a random value.
 
 import (
 	"slices"
@@ -11,17 +11,24 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
 
-// learnArrays plays further runs only if some array has had one order so far.
-func (l *learner) learnArrays() error {
+// learnAgreed finds the orders of arrays and the expiries that are compared. A few runs can agree
+// on those by chance, so it plays further ones if they have agreed on any so far.
+func (l *learner) learnAgreed() error {
 	if l.usual() == nil {
 		return nil
 	}
 	probes := l.orders[0].probes
-	if !l.Library.Form.LearnOrder(statesOf(probes)) {
+	var states [][]outcome.Listing
+	for _, o := range l.orders {
+		states = append(states, statesOf(o.probes))
+	}
+	hasOrder := l.Library.Form.LearnOrder(states[0])
+	if hasExpiry := l.Library.Form.LearnExpiries(states...); !hasOrder && !hasExpiry {
 		return nil
 	}
 	shuffled := shuffledVariations(l.test.App.Roles())
 	all, err := l.probeAll(probes[0].scene, shuffled, slices.Clone(probes)...)
+	l.Library.Form.LearnExpiries(append(states, statesOf(all))...)
 	if len(all) < len(probes)+len(shuffled)/2 { // too few have ended alike to show an order
 		all = nil
 	}

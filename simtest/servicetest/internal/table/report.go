@@ -77,7 +77,8 @@ func (l *learner) describe() {
 	for _, line := range done {
 		l.say("  " + line)
 	}
-	l.warnOfWorkload(usual.Plain, len(done))
+	// Each answer is a line, and a value that is masked before and after is none.
+	l.warnOfWorkload(usual.Plain, len(done) > len(usual.Plain.Steps) || usual.ChangesMaskedValue())
 	for _, warning := range l.warnings {
 		l.say("  but " + warning)
 	}
@@ -102,15 +103,15 @@ func (l *learner) describe() {
 	l.describeOrders(&l.Library)
 }
 
-// warnOfWorkload takes the number of changes that the plain run has made. Each answer is one.
-func (l *learner) warnOfWorkload(run *observed.Observation, changes int) {
+// warnOfWorkload takes the plain run, and whether it has changed the state beyond its answers.
+func (l *learner) warnOfWorkload(run *observed.Observation, hasWorked bool) {
 	app := l.test.App
 	for _, s := range run.Steps[:len(app.Requests)] {
 		if !s.Answer.IsAccepted && !slices.Contains(app.Final, s.Answer.Refusal) {
 			l.warnings = []string{s.Name + " is not accepted even without a fault; the timeline of the plan \"scene in-order\" shows its answers"}
 		}
 	}
-	if changes <= len(run.Steps) && len(l.warnings) == 0 {
+	if !hasWorked && len(l.warnings) == 0 {
 		remedy := "Service.Effects can count it"
 		if app.Flow != nil {
 			remedy = "the flow has to read it back, and assert it"
