@@ -128,7 +128,7 @@ func (s *State) finished(subscription *Subscription, d *Delivery) bool {
 }
 
 // inheritedWait returns the attempt of a replaced group that a first attempt takes the place of, if
-// its due date was set before that group's pause. A takeover need not see a later one.
+// it has a delay that was set before that group's pause. A takeover need not see a later one.
 func (s *State) inheritedWait(first *Attempt) *Attempt {
 	subscription := s.SubscriptionOf(first.Group, first.Topic)
 	if subscription == nil || first.Number != 1 || first.Status != "pending" {
@@ -139,7 +139,8 @@ func (s *State) inheritedWait(first *Attempt) *Attempt {
 			if last.Group != old.Group || last.EventID != first.EventID {
 				continue
 			}
-			if last.Status == "pending" && last.dueSince < old.pauseChanged {
+			hasDelay := last.Due > last.CreatedAt || last.snoozed
+			if last.Status == "pending" && hasDelay && last.dueSince < old.pauseChanged {
 				return last
 			}
 			return nil
