@@ -322,15 +322,20 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (
 			inherited := h.policy.NewDelivery(h.Host.NewID(), event)
 			inherited.KeyGroup = delivery.KeyGroup
 			copies = append(copies, inherited)
-		case at != event.NotBefore && max(at, event.NotBefore).Time().After(h.ServerNow().Add(-clockMargin)):
+		case at != event.NotBefore && h.mayBeAhead(max(at, event.NotBefore)):
 			h.dueDates[event.ID] = lifecycle.DueDate{Event: event.Position(), At: at, Inherited: event.Inherited}
 		}
 	}
 	return copies, err
 }
 
-// clockMargin allows for an estimate of the server's clock that is ahead by a slow round trip.
-const clockMargin = time.Second
+// mayBeAhead reports whether the database's clock may not have reached a date. The estimate of that
+// clock can be ahead by a slow round trip, or by far more if the clock was set back.
+func (h *handover) mayBeAhead(date bson.DateTime) bool {
+	const margin = time.Second
+	withMargin := date.Time().Add(margin)
+	return withMargin.After(h.ServerNow()) || withMargin.After(h.Host.Now())
+}
 
 func (h *handover) cursor(legacy bool) lifecycle.Position {
 	if legacy {
