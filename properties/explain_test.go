@@ -22,7 +22,7 @@ const shownWrites = 14
 // explain quotes the guarantee that a run has broken, and lists the commands that have written the
 // documents of the violation's event. Their names lead to the engine's source.
 func explain(j *journal.Journal, v properties.Violation) string {
-	var lines []string
+	var lines, events []string
 	stored, about := map[string]bson.D{}, eventsIn(j, v.What)
 	for _, e := range j.Events {
 		write, ok := e.Data.(*journal.Write)
@@ -36,8 +36,18 @@ func explain(j *journal.Journal, v properties.Violation) string {
 			continue
 		}
 		collection := write.Collection[strings.LastIndex(write.Collection, ".")+1:]
-		lines = append(lines, fmt.Sprintf("%10v  %s sends %s, and in %s %s",
-			e.Time, j.ProcessName(e.Process), write.Point, collection, describeChange(before, write.Document)))
+		if collection == "events" {
+			event = write.Key
+		}
+		if event != "" && !slices.Contains(events, event) {
+			events = append(events, event)
+		}
+		name := "" // of a subscription or a lease
+		if event != "" {
+			name = fmt.Sprint("E", slices.Index(events, event)+1)
+		}
+		lines = append(lines, fmt.Sprintf("%10v  %-3s %s sends %s, and in %s %s",
+			e.Time, name, j.ProcessName(e.Process), write.Point, collection, describeChange(before, write.Document)))
 	}
 	return fmt.Sprintf("%s\nthe guarantee: %s\nthe last writes before it; internal/protocol/steps.go has the commands' names:\n%s",
 		v, properties.StatementOf(v.Property), strings.Join(lines[max(0, len(lines)-shownWrites):], "\n"))

@@ -31,7 +31,8 @@ func (t takeovers) observe(s *State, command *journal.Event) {
 		}
 		since := max(t[command.Task], s.idleSince(old))
 		pace := s.paceOf(old.Group)
-		bound := pollsToTakeOver*pace.poll + pace.lock + s.setBack + s.stallTime(allProcesses, since, s.Now)
+		poll := max(pace.poll, defaultPollInterval) // which stands in if the old group has stored none
+		bound := pollsToTakeOver*poll + pace.lock + s.setBack + s.stallTime(allProcesses, since, s.Now)
 		if s.Now-since <= bound {
 			return
 		}

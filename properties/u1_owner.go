@@ -51,7 +51,7 @@ func (o *ownerChecker) Observe(s *State, event *journal.Event) {
 		s.Violate("expected a sweep only after the lease; saw %s sweep %s with %v left",
 			writer, step.Key, before.LeaseUntil-s.Now)
 	case step.Name == "extend" || step.Name == "complete" || step.Name == "release":
-		if o := g.owners[before.Token]; o == nil || o.Process != event.Process || o.Life != s.Life(event.Process) {
+		if o := g.owners[before.Token]; o == nil || o.Process != event.Process || o.Life != s.Author(event).Life {
 			s.Violate("expected only the owner to change a claim; saw %s change %s (%s)",
 				writer, step.Key, pointOf(event))
 		}

@@ -120,7 +120,9 @@ func (r replica) auditBacklog(ctx context.Context, p *sim.Process, eng *engine.E
 		waiting := func(at time.Time) int {
 			return max(0, pending-running-countNotDue(before[0], before[1], got.Topic, at))
 		}
-		least, most := waiting(began.Add(-time.Second)), waiting(p.World().ServerNow().Add(time.Second))
+		times := []time.Time{began, p.World().ServerNow()} // the clock may have been set back between them
+		least := waiting(slices.MinFunc(times, time.Time.Compare).Add(-time.Second))
+		most := waiting(slices.MaxFunc(times, time.Time.Compare).Add(time.Second))
 		if got.Running != running || got.Waiting < least || got.Waiting > most || got.Failed != failed {
 			p.Report(fmt.Errorf("%s: the backlog %+v, and not %d running, %d waiting, %d failed", journal.NotAsPublished,
 				got, running, most, failed))

@@ -78,6 +78,16 @@ var ofRetention = []Mutant{
 		Source: []Rewrite{{`return s.wants(event, now)`, `return false`}},
 	},
 	{
+		Name: "marked-event-collected", What: "the collector deletes an event whose transaction has committed behind a group's cursor",
+		Caught:   "I1",
+		Workload: scenarios.Workload{Publishers: 2, PublishAt: time.Second, TransactionFor: 40 * time.Second, EventRetention: briefly},
+		Faults: []faults.Fault{{
+			Kind: faults.Crash, Process: "worker-1", Point: string(protocol.CursorSettle), Position: faults.After,
+			Occurrence: 1, Span: time.Minute,
+		}},
+		Source: []Rewrite{{`event.Marked && s.HasEngine()`, `false`}}, Seeds: 20,
+	},
+	{
 		Name: "expiry-of-another-group", What: "one group's ExpireUnfinished costs another its event", Caught: "I1",
 		Workload: scenarios.Workload{
 			Groups: 2, ExpiringGroups: true, PublishAt: time.Second, EventRetention: briefly,
