@@ -54,10 +54,15 @@ func (f *Form) LearnExpiries(workloads ...[]Listing) (hasAgreed bool) {
 // often.
 func sharedTTLs(a, b *Snapshot) iter.Seq2[string, [2][]time.Duration] {
 	return func(yield func(string, [2][]time.Duration) bool) {
+		var shared []string
 		for text, class := range a.classes {
-			if len(class.ttls) == 0 || b.count(text) != class.count {
-				continue
+			if len(class.ttls) > 0 && b.count(text) == class.count {
+				shared = append(shared, text)
 			}
+		}
+		slices.Sort(shared) // so that equal runs show the same difference
+		for _, text := range shared {
+			class := a.classes[text]
 			ttls := [2][]time.Duration{slices.Sorted(slices.Values(class.ttls)), slices.Sorted(slices.Values(b.classes[text].ttls))}
 			if !yield(class.source, ttls) {
 				return
