@@ -143,17 +143,18 @@ func (s *State) disturbedUntil(process int) (until time.Duration) {
 
 // faultedSince reports whether a fault has affected the process's calls at or after the given time.
 func (s *State) faultedSince(process int, t time.Duration) bool {
-	return len(s.faultsSince(process, t)) > 0
+	return slices.ContainsFunc(s.disturbances, s.affectsCallsSince(process, t))
 }
 
-func (s *State) faultsSince(process int, t time.Duration) (all []disturbance) {
+// struckSince is faultedSince without the waits for locks, whose ends the journal shows exactly.
+func (s *State) struckSince(process int, t time.Duration) bool {
+	affects := s.affectsCallsSince(process, t)
+	return slices.ContainsFunc(s.disturbances, func(d disturbance) bool { return affects(d) && !d.isWait })
+}
+
+func (s *State) affectsCallsSince(process int, t time.Duration) func(disturbance) bool {
 	since := s.earliest(min(t, s.Now)) - s.reconnectDelay() // a date of a clock that is ahead can be later
-	for _, d := range s.disturbances {
-		if d.touches(process) && d.harm > lateNotice && d.until >= since {
-			all = append(all, d)
-		}
-	}
-	return all
+	return func(d disturbance) bool { return d.touches(process) && d.harm > lateNotice && d.until >= since }
 }
 
 // databaseFaultedSince is faultedSince for the faults that affect every process.

@@ -3,6 +3,7 @@ package properties
 // The part of I8 that judges a takeover. Its topic is paused meanwhile, so no other bound applies.
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
@@ -49,12 +50,7 @@ func (s *State) isTakingOver(process int, old *Subscription) bool {
 	if old.gone || old.successor == "" || s.SubscriptionOf(old.successor, old.Topic) != nil {
 		return false
 	}
-	for _, e := range s.enginesOf(process) {
-		if e.Group == old.successor {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.enginesOf(process), func(e *Engine) bool { return e.Group == old.successor })
 }
 
 // idleSince returns from when on nothing keeps a paused subscription from being taken over: its

@@ -160,9 +160,8 @@ func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 	problem, request, name := event.Data.(*journal.Problem).Error, d.requests[event.Process], s.Journal.ProcessName(event.Process)
 	took := event.Time - request.since
 	drift := time.Duration(float64(request.timeout) * s.drift[event.Process].Hours() * 2)
-	// The journal shows exactly when a wait for a lock has ended, so that is no excuse.
-	hasFailed := slices.ContainsFunc(s.faultsSince(event.Process, request.since-2*s.longestLease()), func(d disturbance) bool { return !d.isWait })
-	slow := s.excused(byStall, s.stalledSince(event.Process, request.since)) || !s.checkedUnless(byFault, hasFailed)
+	slow := s.excused(byStall, s.stalledSince(event.Process, request.since)) ||
+		!s.checkedUnless(byFault, s.struckSince(event.Process, request.since-2*s.longestLease()))
 	switch {
 	case problem == "" && request.timeout > 0 && took > request.timeout+drift && !slow:
 		s.Violate("expected %s to close within %v; saw it take %v", name, request.timeout, took)
