@@ -2,6 +2,7 @@ package mongostore_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 	"weak"
 
@@ -177,8 +179,75 @@ func TestALeaseIsRenewedBesideAFullPool(t *testing.T) {
 		if err != nil || (reply.Upserted == nil && reply.Matched == 0) {
 			t.Fatalf("got %+v, %v", reply, err)
 		}
-		receive(t, disconnected, "the reserve is still connected")
+		receive(t, disconnected, "the idle reserve is still connected")
 		wantStarved(t, s, publish)
+	})
+}
+
+// countingDialer counts the connections that it has opened, and those that are still open.
+type countingDialer struct {
+	options.ContextDialer
+	opened, open atomic.Int64
+}
+
+func (d *countingDialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := d.ContextDialer.DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	d.opened.Add(1)
+	d.open.Add(1)
+	return countedConn{conn, sync.OnceFunc(func() { d.open.Add(-1) })}, nil
+}
+
+type countedConn struct {
+	net.Conn
+	closed func()
+}
+
+func (c countedConn) Close() error {
+	c.closed()
+	return c.Conn.Close()
+}
+
+func TestTheReserveStaysConnectedWhileThePoolIsFullAndEndsWithItsClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lease = 30 * time.Second
+		dialer := &countingDialer{ContextDialer: newServer(t).Dialer()}
+		client, err := mongo.Connect(options.Client().SetHosts([]string{"model.test:27017"}).SetDialer(dialer).SetMaxPoolSize(1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		query, err := client.Database("d").Collection("rows").Watch(t.Context(), mongo.Pipeline{}, options.ChangeStream().SetMaxAwaitTime(time.Hour))
+		if err != nil {
+			t.Fatal(err)
+		}
+		holding, release := context.WithCancel(t.Context())
+		go query.Next(holding)
+		synctest.Wait()
+
+		s, heartbeat := mongostore.New(client.Database("d")), increment
+		heartbeat.Timeout = lease / 4
+		var afterFirst int64
+		for range 8 {
+			time.Sleep(lease / 3)
+			wantStarved(t, s, heartbeat)
+			if _, err := s.Run(t.Context(), heartbeat); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(lease / 3)
+			afterFirst = cmp.Or(afterFirst, dialer.opened.Load())
+		}
+		if more := dialer.opened.Load() - afterFirst; more > 0 {
+			t.Errorf("seven more heartbeats have opened %d connections", more)
+		}
+		release()
+		synctest.Wait()
+		_ = client.Disconnect(t.Context())
+		synctest.Wait()
+		if open := dialer.open.Load(); open > 0 {
+			t.Errorf("%d connections outlast the client", open)
+		}
 	})
 }
 

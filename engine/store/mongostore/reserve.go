@@ -15,27 +15,24 @@ import (
 	"go.mongodb.org/mongo-driver/v2/event"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/description"
 	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/topology"
 	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/xoptions"
 
 	"github.com/fencepost-sim/fencepost/internal/calltimeout"
 )
 
-const (
-	reserveSize = 8 // connections to each server
-	// disconnectWait bounds how long a command's reply waits for the reserve to disconnect. That
-	// usually takes a round trip, but the driver also waits for its check of an unreachable server.
-	disconnectWait = 250 * time.Millisecond
-)
+const reserveSize = 8 // connections to each server
 
 // reserve is a second client for the commands that keep a lease, while the pool of the user's
-// client is full. A Store is never closed, so it is connected only while a command uses it.
+// client is full. A Store is never closed, so the reserve disconnects by itself: when it has not
+// been needed for a while, or when the user's client does.
 type reserve struct {
 	until atomic.Pointer[time.Time] // nil unless the pool has been full
 
-	mu     sync.Mutex
-	client *mongo.Client
-	users  int
+	mu        sync.Mutex
+	client    *mongo.Client
+	keptUntil time.Time
 }
 
 // enableFor sends commands through the reserve for at least the duration. They then try the user's
@@ -49,60 +46,73 @@ func (r *reserve) enableFor(duration time.Duration) {
 	}
 }
 
-// acquire returns the reserve's client, which the caller must release. It returns nil if the
+// idleTimeouts is for how many timeouts of a command the reserve stays connected after it. A
+// timeout is a quarter of a lease. Within a lease the next heartbeat has come, has found the user's
+// pool still full, and has come again.
+const idleTimeouts = 4
+
+// clientFor returns the reserve's client for a command with the timeout. It returns nil if the
 // reserve is not enabled, or if no client like the user's can be made.
-func (r *reserve) acquire(original *mongo.Client) *mongo.Client {
+func (r *reserve) clientFor(original *mongo.Client, timeout time.Duration) *mongo.Client {
 	if until := r.until.Load(); until == nil || time.Now().After(*until) {
 		return nil
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.client == nil {
-		client, err := connectLike(original)
-		if err != nil {
-			return nil // the command waits for the user's pool, and its error names the remedy
-		}
-		r.client = client
+	if r.client == nil && r.connect(original) != nil {
+		return nil // the command waits for the user's pool, and its error names the remedy
 	}
-	r.users++
+	if until := time.Now().Add(idleTimeouts * timeout); until.After(r.keptUntil) {
+		r.keptUntil = until
+	}
 	return r.client
 }
 
-// release disconnects the client after its last user.
-func (r *reserve) release() {
-	r.mu.Lock()
-	r.users--
-	client, last := r.client, r.users == 0
-	if last {
-		r.client = nil
+func (r *reserve) connect(original *mongo.Client) error {
+	servers, config, err := topologyOf(original)
+	if err != nil {
+		return err
 	}
-	r.mu.Unlock()
-	if last {
-		disconnect(client)
+	changes, err := servers.Subscribe() // its channel is closed when the user's client disconnects
+	if err != nil {
+		return err
 	}
-}
-
-func disconnect(client *mongo.Client) {
-	done := make(chan struct{})
+	client, err := connectLike(original, servers, config)
+	if err != nil {
+		return errors.Join(err, servers.Unsubscribe(changes))
+	}
+	r.client = client
 	go func() {
-		defer close(done)
+		r.retireWhenIdle(changes.Updates)
+		_ = servers.Unsubscribe(changes)
 		// The timeout cuts short only the command endSessions, which Disconnect sends first.
 		// Disconnect closes the connections in any case.
 		_ = calltimeout.Run(context.Background(), time.Second, client.Disconnect)
 	}()
-	select {
-	case <-done:
-	case <-time.After(disconnectWait):
+	return nil
+}
+
+// retireWhenIdle waits until keptUntil has passed or the channel is closed, and drops the client.
+func (r *reserve) retireWhenIdle(changes <-chan description.Topology) {
+	for connected := true; ; {
+		r.mu.Lock()
+		left := time.Until(r.keptUntil)
+		if left <= 0 || !connected {
+			r.client = nil
+			r.mu.Unlock()
+			return
+		}
+		r.mu.Unlock()
+		select {
+		case _, connected = <-changes:
+		case <-time.After(left):
+		}
 	}
 }
 
 // connectLike returns a client with a small pool, and with the servers, credentials, TLS settings
 // and dialer of the original. It does not wait for a connection.
-func connectLike(original *mongo.Client) (*mongo.Client, error) {
-	servers, config, err := topologyOf(original)
-	if err != nil {
-		return nil, err
-	}
+func connectLike(original *mongo.Client, servers *topology.Topology, config *topology.Config) (*mongo.Client, error) {
 	opts, err := commandOptions(original, config)
 	if err != nil {
 		return nil, err
