@@ -49,7 +49,7 @@ type Execution struct {
 	claim    Claim
 	takeover bool
 	caller   context.Context // from Begin, then from Complete or Release without cancellation
-	waiter   context.Context // of a caller for whom the claim is held beyond MaxHold, or nil
+	waiter   context.Context // of a caller for whom a long run is no cause for a report, or nil
 	context  claimContext
 	cancel   context.CancelCauseFunc
 
@@ -67,6 +67,7 @@ type Execution struct {
 	holdFrom    time.Duration // MaxHold counts from then
 	nextRenewal time.Duration
 	renewing    bool
+	reported    bool // as running for longer than MaxHold
 	lost        bool
 	finished    bool
 }

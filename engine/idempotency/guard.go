@@ -37,10 +37,13 @@ type Config struct {
 	// Lease is how long a claim lasts without a heartbeat. It is renewed every Lease/3. Default 30
 	// s.
 	Lease time.Duration
-	// MaxHold limits how long a claim is renewed, so that a stuck function does not block its key
-	// forever. It also limits the background retries of storing an outcome. Default 15 minutes.
-	// Unless it is set, it counts only from when the caller has given up, if the caller is an
-	// attempt of the engine, has a deadline, or serves a client that can hang up.
+	// MaxHold, if set, limits how long a claim is renewed, so that a stuck function does not block
+	// its key. The function is then cancelled, and a retry repeats it. By default a claim lasts as
+	// long as its function and its process, and OnError is told of a function that runs for
+	// 15 minutes: after its caller has given up, if that is an attempt of the engine, has a
+	// deadline, or serves a client that can hang up.
+	//
+	// It also limits the background retries of storing an outcome. Default 15 minutes, for those.
 	MaxHold time.Duration
 	// Classifier classifies the errors of guarded functions. Default: once.NewClassifier with no
 	// options.
@@ -66,7 +69,7 @@ type Config struct {
 type Guard struct {
 	config Config
 	host   host.Host
-	// capsHold says that the user has set MaxHold, which then counts from the claim.
+	// capsHold says that the user has set MaxHold, which then ends the renewals of a claim.
 	capsHold bool
 
 	// changed is broadcast when a renewal ends, and for every event that Shutdown waits for.

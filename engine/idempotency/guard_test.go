@@ -280,7 +280,7 @@ func TestTokensDifferDespitePredictableIDs(t *testing.T) {
 func TestRenewalStopsAfterMaxHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		g, start := open(t, idempotency.Config{Store: store}), time.Now()
+		g, start := open(t, idempotency.Config{Store: store, MaxHold: 15 * time.Minute}), time.Now()
 		_, outcome, err := do(t, g, func(ctx context.Context) (int, error) {
 			<-ctx.Done()
 			return 0, context.Cause(ctx)
@@ -291,6 +291,26 @@ func TestRenewalStopsAfterMaxHold(t *testing.T) {
 		}
 		if limit := g.Config().MaxHold + g.Config().Lease; held > limit || held < g.Config().MaxHold {
 			t.Errorf("held for %v, want %v to %v", held, g.Config().MaxHold, limit)
+		}
+	})
+}
+
+func TestALongFunctionKeepsItsClaimAndIsReportedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reports := make(chan error, 10)
+		g := open(t, idempotency.Config{Store: &idemtest.Memory{}, TTL: time.Minute, OnError: func(err error) { reports <- err }})
+		_, outcome, err := do(t, g, func(ctx context.Context) (int, error) {
+			time.Sleep(time.Hour)
+			if _, _, err := do(t, g, counted(new(int))); !errors.Is(err, idempotency.ErrInFlight) {
+				t.Errorf("a retry got %v", err)
+			}
+			return 1, context.Cause(ctx)
+		})
+		if err != nil || !outcome.Stored || len(reports) != 1 {
+			t.Fatalf("got %+v, %v and %d reports", outcome, err, len(reports))
+		}
+		if report := <-reports; !strings.Contains(report.Error(), "has run for 15m") {
+			t.Error(report)
 		}
 	})
 }

@@ -55,8 +55,15 @@ func (g *Guard) renewDue(interval time.Duration) (next time.Duration) {
 		if x.waiter != nil && x.waiter.Err() == nil {
 			x.holdFrom = now
 		}
-		if x.renewing || now-x.holdFrom >= g.config.MaxHold {
+		isLong := now-x.holdFrom >= g.config.MaxHold
+		if x.renewing || (isLong && g.capsHold) {
 			continue
+		}
+		if isLong && !x.reported {
+			x.reported = true
+			err := fmt.Errorf("idempotency: the function of %s has run for %v, and holds its key until it returns; "+
+				"if it is stuck, end its process, or set Config.MaxHold", x.claim.Key, (now - x.started).Round(time.Second))
+			g.host.Go("idempotency report", func() { g.report(err) }) // which yields the turn
 		}
 		if now < x.nextRenewal {
 			next = min(next, x.nextRenewal)

@@ -22,7 +22,7 @@ const probeTimeout = 30 * time.Second
 // ownStatements are those of the guard. A function's statements are left to its context.
 var ownStatements = []*pgport.Statement{
 	pgport.MigrationLock, pgport.CreateTable, pgport.CreateIndex, pgport.Shape,
-	pgport.LockTimeout, pgport.Claim, pgport.ClaimAndRestore, pgport.Sweep,
+	pgport.LockTimeout, pgport.Claim, pgport.ClaimAndRestore, pgport.FindClaim, pgport.Sweep,
 }
 
 // begin goes on waiting for a pool whose connections are all in use, which is no hung call.

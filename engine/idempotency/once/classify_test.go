@@ -93,7 +93,8 @@ func TestInterruptionsAreNeverStored(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, runs := open(t, idempotency.Config{Classifier: classifier(t, once.WithDefaultClass(idempotency.Application))}), 0
+				config := idempotency.Config{Classifier: classifier(t, once.WithDefaultClass(idempotency.Application)), MaxHold: time.Minute}
+				g, runs := open(t, config), 0
 				ctx, cancel := context.WithCancelCause(t.Context())
 				_, outcome, err := once.Do(ctx, g, op, once.JSON[int](), func(ctx context.Context) (int, error) {
 					return 0, end(ctx, cancel)

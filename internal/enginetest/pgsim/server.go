@@ -99,6 +99,8 @@ func (s *Server) exec(t *transaction, now time.Time, statement *pgport.Statement
 		err = t.setLockTimeout(args[0])
 	case pgport.Claim.Name:
 		res, err = s.claim(t, args)
+	case pgport.FindClaim.Name:
+		res.rows = s.findClaim(t, args)
 	case pgport.Sweep.Name:
 		res.rows = s.sweep(t, args)
 	case Effect.Name:
@@ -152,6 +154,16 @@ func (s *Server) shapeText() string {
 // claim is INSERT … ON CONFLICT DO NOTHING. It waits for an open transaction that has inserted or
 // deleted the key. Above read committed, a conflict with a row outside the snapshot is a
 // serialization failure (manual, 13.2.2).
+// findClaim counts the rows of a key that are committed, or that the transaction has inserted.
+func (s *Server) findClaim(t *transaction, args []any) (rows int64) {
+	for _, r := range s.rows {
+		if r.event == args[0] && r.topic == args[1] && r.deleter != t.id && (r.inserter == 0 || r.inserter == t.id) {
+			rows++
+		}
+	}
+	return rows
+}
+
 func (s *Server) claim(t *transaction, args []any) (res result, err error) {
 	if !s.table {
 		return res, sqlError("42P01", "relation %q does not exist", pgport.Table)

@@ -47,6 +47,8 @@ var (
 	// ClaimAndRestore is Claim, and also restores lock_timeout to $3. The simulated database sees
 	// the same statement with one more argument.
 	ClaimAndRestore = &Statement{Claim.Name, Claim.SQL + ` RETURNING set_config('lock_timeout', $3, true)`}
+	// FindClaim selects the committed claim (event_id, topic), if there is one.
+	FindClaim = &Statement{"find claim", `SELECT 1 FROM consumed_events WHERE event_id = $1 AND topic = $2`}
 	// Sweep deletes up to $2 claims older than $1 microseconds, skipping rows that another sweep
 	// has locked. It deletes by primary key, since a ctid repeats across partitions.
 	Sweep = &Statement{"sweep", `DELETE FROM consumed_events WHERE (event_id, topic) IN (

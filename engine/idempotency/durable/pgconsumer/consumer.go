@@ -32,7 +32,7 @@ var (
 
 // Event identifies an event.
 type Event struct {
-	ID    string
+	ID    string    // any bytes; one that does not fit the table is stored as its digest
 	Topic string    // or "topic#subscriber", if more than one consumer shares the database
 	Time  time.Time // when it was published; needed only for Options.RefuseOlder
 	// Wait makes Consume retry every LockTimeout, until its context is done, while another
@@ -240,7 +240,7 @@ func (c *Consumer) claim(ctx context.Context, tx pgport.Tx, e Event) (claimed bo
 		if err != nil {
 			return false, classify(fmt.Errorf("durable: lock timeout: %w", err))
 		}
-		return inserted(tx.Exec(ctx, pgport.ClaimAndRestore, e.ID, topic, before))
+		return insert(ctx, tx, pgport.ClaimAndRestore, e.ID, topic, before)
 	})
 }
 
@@ -249,14 +249,7 @@ func Claim(ctx context.Context, tx pgport.Executor, e Event) (claimed bool, err 
 	if err := e.check(); err != nil {
 		return false, err
 	}
-	return e.claimEach(ctx, func(topic string) (bool, error) { return inserted(tx.Exec(ctx, pgport.Claim, e.ID, topic)) })
-}
-
-func inserted(rows int64, err error) (claimed bool, _ error) {
-	if err != nil {
-		return false, classify(fmt.Errorf("durable: claim: %w", err))
-	}
-	return rows == 1, nil
+	return e.claimEach(ctx, func(topic string) (bool, error) { return insert(ctx, tx, pgport.Claim, e.ID, topic) })
 }
 
 // classify wraps a server error from a claim or commit in the matching sentinel error.

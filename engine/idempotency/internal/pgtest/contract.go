@@ -7,8 +7,11 @@ package pgtest
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -133,6 +136,8 @@ var contract = []struct {
 	name  string
 	check func(f *fixture)
 }{
+	{"an ID or a topic of any bytes is claimed once", anyKey},
+	{"a long ID that is stored whole counts", longRow},
 	{"repeated and concurrent migrations change nothing", func(f *fixture) {
 		failures := make(chan error, 8)
 		for range cap(failures) {
@@ -352,3 +357,34 @@ var contract = []struct {
 }
 
 func noop(context.Context, pgport.Tx) error { return nil }
+
+// noise returns text that PostgreSQL cannot compress.
+func noise(length int) string {
+	random := make([]byte, length)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(random) // never fails
+	return base64.StdEncoding.EncodeToString(random)[:length]
+}
+
+func anyKey(f *fixture) {
+	names := []string{"a", "caf\xe9", "caf\xe8", "a\x00b", "a\x00c", noise(1341), noise(15_000) + "a", noise(15_000) + "b"}
+	for length := 2670; length < 2710; length++ { // around the limit of an index entry
+		names = append(names, noise(length))
+	}
+	for _, want := range []durable.Outcome{durable.Consumed, durable.Duplicate} {
+		for i, name := range names {
+			for _, e := range []durable.Event{{ID: name, Topic: "mail"}, {ID: "E1", Topic: name}, {ID: name, Topic: name}} {
+				got, err := f.consumer.Consume(f.Context(), e, func(context.Context, pgport.Tx) error { return nil })
+				if got != want || err != nil {
+					f.Errorf("name %d: got %v, %v; want %v", i, got, err, want)
+				}
+			}
+		}
+	}
+}
+
+func longRow(f *fixture) {
+	e, tx := durable.Event{ID: strings.Repeat("a", 10_000), Topic: "mail"}, f.begin("")
+	_, err := tx.Exec(f.Context(), pgport.Claim, e.ID, e.Topic)
+	f.must(errors.Join(err, tx.Commit(f.Context())))
+	f.wantClaim(f.begin(""), e, false)
+}
