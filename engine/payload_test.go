@@ -113,29 +113,20 @@ func TestLargestEventLeavesRoomForARestamp(t *testing.T) {
 	})
 }
 
-// deploysOf returns a database as the two deploys that introduce a registry see it: first with the
-// default codec, and then with that of a client that stores durations as milliseconds.
-func deploysOf(t *testing.T, uri string) (recipe, next *mongo.Database) {
-	client, err := mongo.Connect(options.Client().ApplyURI(uri).SetRegistry(samplecodec.Milliseconds()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = client.Disconnect(context.Background()) })
-	name := testmongo.Database(t, uri).Name()
-	plain := options.Database().SetRegistry(bson.NewRegistry()).SetBSONOptions(&options.BSONOptions{})
-	return client.Database(name, plain), client.Database(name)
-}
-
-func TestUpgradeRecipeKeepsPayloads(t *testing.T) {
+func TestPublishWithDefaultsKeepsPayloadsWhileARegistryIsIntroduced(t *testing.T) {
 	testmongo.Both(t, func(t *testing.T, uri string) {
-		recipe, next := deploysOf(t, uri)
+		plain := testmongo.Database(t, uri)
+		next := plain.Client().Database(plain.Name(), options.Database().SetRegistry(samplecodec.Milliseconds()))
 		withOption, err := engine.Open(t.Context(), engine.Options{Store: mongostore.New(next), ConsumerGroup: "billing", PublishWithDefaults: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer withOption.Close(t.Context())
-		deploys := []*engine.Engine{openOnDatabase(t, recipe), withOption, openOnDatabase(t, next)}
+		deploys := []*engine.Engine{openOnDatabase(t, plain), withOption, openOnDatabase(t, next)}
 		for i := range 9 {
+			if i == 6 { // the last deploy begins once every consumer has the registry
+				continue
+			}
 			topic, got := engine.NewTopic[time.Duration](fmt.Sprint(i)), make(chan time.Duration, 1)
 			_, err := topic.Subscribe(t.Context(), deploys[i%3], engine.SubscribeOptions{},
 				func(_ context.Context, event engine.Event[time.Duration]) error { got <- event.Data; return nil })

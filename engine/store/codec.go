@@ -10,11 +10,6 @@ type Codec struct {
 	// Encoder and Decoder apply the client's other options. Each is nil if there are none.
 	Encoder func(*bson.Encoder)
 	Decoder func(*bson.Decoder)
-	// Overridden is the client's registry, if the database has another. It encodes nothing, and
-	// decodes only if Registry is empty.
-	Overridden *bson.Registry
-	// OverriddenJSONTags is the client's own JSONTags. It matters only with Overridden.
-	OverriddenJSONTags bool
 }
 
 // WithCodec is a Store whose client has a Codec. A Store that wraps another one implements it with

@@ -33,7 +33,7 @@ func (e *lossError) under(step string) *lossError {
 // checkRoundTrip decodes the document as a consumer with the same type and the same client would,
 // and compares the result with the value that was sent.
 func (d dialect) checkRoundTrip(sent reflect.Value, document bson.Raw) *lossError {
-	got, err := d.decodeAs(sent.Type(), document)
+	got, err := d.withWireFormat(sent.Type()).decodeAs(sent.Type(), document)
 	if err != nil {
 		return &lossError{reason: fmt.Sprintf("a %v cannot be read back: %v; "+
 			`use a concrete type, register a codec, or tag the field bson:"-"`, sent.Type(), err)}
@@ -59,8 +59,8 @@ func (d dialect) compare(sent, got reflect.Value) *lossError {
 		return d.checkNumber(json.Number(sent.String()))
 	case t.Kind() == reflect.Pointer && d.hasOwnEncoder(sent) == d.hasOwnEncoder(sent.Elem()):
 	case t == reflect.TypeFor[bson.D](), t == reflect.TypeFor[any]():
-	case isMessage(t) && (d.writesWire(t) || !d.hasOwnEncoder(sent)):
-		return d.compareMessages(sent, got)
+	case isMessage(t) && !d.hasOwnEncoder(sent):
+		return compareMessages(sent, got)
 	case d.hasOwnEncoder(sent):
 		lost := d.checkPromoted(sent)
 		if lost != nil || d.hasOwnDecoder(t) { // a decoder may normalize, so it alone knows what is equal

@@ -40,13 +40,12 @@ func arrives[T comparable](t *testing.T, consumer store.Codec, format payload.Fo
 
 func TestACodecGetsOnlyValuesThatTheDefaultsCannotHaveWritten(t *testing.T) {
 	defaults := payload.Format{Registry: new(false)}
-	for _, consumer := range []store.Codec{{Registry: richRegistry()}, {Registry: bson.NewRegistry(), Overridden: richRegistry()}} {
-		arrives(t, consumer, defaults, int64(wait), wait)
-		arrives(t, consumer, defaults, int64(7), percent(7))
-		arrives(t, consumer, defaults, 2.5, euros(2.5))
-		arrives(t, consumer, defaults, int64(250), euros(2.5))
-		arrives(t, consumer, defaults, "ADA", lower("ada"))
-	}
+	consumer := store.Codec{Registry: richRegistry()}
+	arrives(t, consumer, defaults, int64(wait), wait)
+	arrives(t, consumer, defaults, int64(7), percent(7))
+	arrives(t, consumer, defaults, 2.5, euros(2.5))
+	arrives(t, consumer, defaults, int64(250), euros(2.5))
+	arrives(t, consumer, defaults, "ADA", lower("ada"))
 }
 
 func TestARegistryWithOtherTagsIsUsedWhereTheNamesAgree(t *testing.T) {

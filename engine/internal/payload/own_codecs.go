@@ -71,3 +71,11 @@ var pointerMethodEncoder = func() reflect.Type {
 type pointerMarshaler struct{}
 
 func (*pointerMarshaler) MarshalBSON() ([]byte, error) { return nil, nil }
+
+// differ compares two encoders or decoders of a type. Either is invalid if there is none.
+func differ(own, standard reflect.Value) bool {
+	if !own.IsValid() || !standard.IsValid() {
+		return own.IsValid()
+	}
+	return own.Type() != standard.Type() || own.Kind() == reflect.Func && own.Pointer() != standard.Pointer()
+}

@@ -59,13 +59,13 @@ func (d dialect) checkParts(v reflect.Value, check func(reflect.Value) *lossErro
 }
 
 // declaredTypes appends t, and the types of its elements and exported fields at any depth, unless
-// they are listed already. It omits scalars, and does not look into a protobuf message.
+// they are listed already. It does not look into a protobuf message.
 func declaredTypes(t reflect.Type, listed []reflect.Type) []reflect.Type {
-	if !isContainer(t.Kind()) || slices.Contains(listed, t) {
+	if slices.Contains(listed, t) {
 		return listed
 	}
 	listed = append(listed, t)
-	if t.Kind() == reflect.Interface || isMessage(t) {
+	if !isContainer(t.Kind()) || t.Kind() == reflect.Interface || isMessage(t) {
 		return listed
 	}
 	if t.Kind() != reflect.Struct {

@@ -51,22 +51,13 @@ type Format struct {
 type Codec struct {
 	writer, reader dialect
 	format         Format
-	// overridden says that the database hides the client's registry behind an empty one, which was
-	// the way to publish with the defaults before there was an option.
-	overridden bool
 	// keepsBSONTypes says that the client asks for BSON's types in an any, instead of Go's.
 	keepsBSONTypes bool
 }
 
 // New returns the codec for a client. With writeDefaults, the client's settings only decode.
 func New(client store.Codec, writeDefaults bool) Codec {
-	if client.Registry != nil && isEmpty(client.Registry) {
-		client.Registry = nil
-	}
-	c := Codec{writer: dialect(client), reader: dialect(client), overridden: client.Registry == nil && client.Overridden != nil}
-	if c.overridden {
-		c.reader.Registry, c.reader.JSONTags = client.Overridden, client.OverriddenJSONTags
-	}
+	c := Codec{writer: dialect(client), reader: dialect(client)}
 	c.keepsBSONTypes = c.reader.wantsBSONTypes()
 	switch {
 	case writeDefaults:
@@ -86,24 +77,27 @@ func Encode[T any](c Codec, data T) (bson.RawValue, Format, error) {
 	if lost := c.writer.checkDepth(value, 0); lost != nil {
 		return bson.RawValue{}, Format{}, lost
 	}
-	// The client's encoding comes first, since every release and every relay can read it.
-	encoded, err := c.writer.encodeWhole(value)
-	if err != nil && slices.ContainsFunc(declaredTypes(value.Type(), nil), isMessage) {
-		return c.writer.encodeWithMessages(value, err)
+	writer, format := c.writer, c.format
+	// Every consumer can read messages beside the defaults, whatever its registry.
+	if declaresMessage(value.Type()) && !writer.usesCodec(value) {
+		writer, format = dialect{JSONTags: writer.JSONTags}, Format{Encoding: Protobuf, Registry: new(false)}
+		if writer.JSONTags {
+			format.Encoding = ProtobufJSONTags
+		}
 	}
+	encoded, err := writer.encodeWhole(value)
 	if err != nil {
 		return bson.RawValue{}, Format{}, err
 	}
-	format := c.format
-	if format.Encoding != Default {
-		format.Uncoded = c.writer.uncoded(data)
+	if format.Encoding == Client || format.Encoding == ClientJSONTags {
+		format.Uncoded = writer.uncoded(data)
 	}
 	return encoded, format, nil
 }
 
 // encodeWhole encodes the data, unless the dialect would lose a part of it.
 func (d dialect) encodeWhole(value reflect.Value) (bson.RawValue, error) {
-	document, err := d.encode(value.Interface())
+	document, err := d.withWireFormat(value.Type()).encode(value.Interface())
 	if err != nil {
 		return bson.RawValue{}, fmt.Errorf("data%s: %w", d.pathOf(err, value), err)
 	}
@@ -135,16 +129,12 @@ func decodeStored[T any](c Codec, stored any, format Format) (data T, err error)
 	if err != nil {
 		return data, err
 	}
-	if format.Encoding == Protobuf || format.Encoding == ProtobufJSONTags {
-		return decode[T](wireDialect(reflect.TypeFor[T](), format.Encoding == ProtobufJSONTags), document)
-	}
-	if format.Encoding == Default && format.Registry == nil {
-		err = bson.Raw(document).Lookup("data").Unmarshal(&data)
-		return data, err
+	if format.Encoding == Protobuf || format.Encoding == ProtobufJSONTags || (format.Encoding == Default && format.Registry == nil) {
+		return decode[T](dialect{JSONTags: format.Encoding == ProtobufJSONTags}, document)
 	}
 	standard := dialect{JSONTags: format.Encoding == ClientJSONTags, Decoder: c.reader.Decoder}
 	sameTags := standard.JSONTags == c.reader.JSONTags
-	hadRegistry := c.publisherHadRegistry(format)
+	hadRegistry := format.Registry == nil || *format.Registry // release 0.4 took it to be like the consumer
 	switch {
 	case c.reader.Registry == nil, format.Registry == nil && !sameTags:
 		return decode[T](standard, document)
@@ -179,7 +169,8 @@ func (d dialect) encode(data any) (bson.Raw, error) {
 	if d.Encoder != nil {
 		d.Encoder(encoder)
 	}
-	err := encoder.Encode(bson.D{{Key: "data", Value: data}})
+	type envelope bson.D // which the registry's codec for a bson.D does not get
+	err := encoder.Encode(envelope{{Key: "data", Value: data}})
 	return buffer.Bytes(), err
 }
 
@@ -187,7 +178,7 @@ func decode[T any](d dialect, document bson.Raw) (data T, err error) {
 	var decoded struct {
 		Data T `bson:"data"`
 	}
-	err = d.decodeInto(&decoded, document)
+	err = d.withWireFormat(reflect.TypeFor[T]()).decodeInto(&decoded, document)
 	return decoded.Data, err
 }
 

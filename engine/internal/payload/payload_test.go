@@ -159,8 +159,6 @@ func TestConsumersUseTheirRegistryUnlessTheDefaultsEncoded(t *testing.T) {
 		"none":               {},
 		"options":            {Codec: store.Codec{Encoder: (*bson.Encoder).NilMapAsEmpty}},
 		"tags":               {Codec: store.Codec{JSONTags: true}},
-		"empty registry":     {Codec: store.Codec{Registry: bson.NewRegistry()}},
-		"overridden":         {store.Codec{Registry: bson.NewRegistry(), Overridden: samplecodec.Milliseconds()}, false, true},
 		"registry":           {store.Codec{Registry: samplecodec.Milliseconds()}, true, true},
 		"registry with tags": {store.Codec{Registry: samplecodec.Milliseconds(), JSONTags: true}, true, true},
 	}
@@ -184,42 +182,6 @@ func TestConsumersUseTheirRegistryUnlessTheDefaultsEncoded(t *testing.T) {
 					t.Errorf("from %s to %s: got %+v, %v; want refused = %v", from, to, got, err, refused)
 				}
 			}
-		}
-	}
-}
-
-func TestAnOverriddenRegistryNeedsNoDecoderForItsEncoder(t *testing.T) {
-	type cents int64
-	registry := bson.NewRegistry()
-	registry.RegisterTypeEncoder(reflect.TypeFor[cents](), bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
-		return w.WriteDouble(float64(v.Int()))
-	}))
-	stored, format, err := payload.Encode(codecOf(store.Codec{Registry: registry}), cents(5))
-	if err != nil {
-		t.Fatal(err)
-	}
-	consumer := codecOf(store.Codec{Registry: bson.NewRegistry(), Overridden: registry})
-	if got, err := payload.Decode[cents](consumer, stored, format); got != 5 || err != nil {
-		t.Errorf("got %v, %v; want 5", got, err)
-	}
-}
-
-func TestOnlyAnEmptyRegistryCountsAsTheDefaults(t *testing.T) {
-	encoder := bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, _ reflect.Value) error { return w.WriteNull() })
-	decoder := bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, _ reflect.Value) error { return r.Skip() })
-	for name, register := range map[string]func(*bson.Registry){
-		"nothing":   func(r *bson.Registry) { _, _ = r.LookupEncoder(reflect.TypeFor[cents]()) },
-		"encoder":   func(r *bson.Registry) { r.RegisterTypeEncoder(reflect.TypeFor[time.Time](), encoder) },
-		"decoder":   func(r *bson.Registry) { r.RegisterTypeDecoder(reflect.TypeFor[base](), decoder) },
-		"kind":      func(r *bson.Registry) { r.RegisterKindEncoder(reflect.Float64, encoder) },
-		"interface": func(r *bson.Registry) { r.RegisterInterfaceEncoder(reflect.TypeFor[error](), encoder) },
-		"type map":  func(r *bson.Registry) { r.RegisterTypeMapEntry(bson.TypeDateTime, reflect.TypeFor[time.Time]()) },
-	} {
-		registry := bson.NewRegistry()
-		register(registry)
-		_, format, err := payload.Encode(codecOf(store.Codec{Registry: registry}), 1)
-		if err != nil || reflect.DeepEqual(format, payload.Format{}) != (name == "nothing") {
-			t.Errorf("%s: got %+v, %v", name, format, err)
 		}
 	}
 }
@@ -263,40 +225,22 @@ func TestEventsWithoutAListOfCodecsAreReadAsBefore(t *testing.T) {
 	const plain, tags = payload.Client, payload.ClientJSONTags
 	registry := store.Codec{Registry: samplecodec.Milliseconds()}
 	tagged := store.Codec{Registry: samplecodec.Milliseconds(), JSONTags: true}
-	recipe := store.Codec{Registry: bson.NewRegistry(), Overridden: samplecodec.Milliseconds()}
-	taggedRecipe := store.Codec{Registry: bson.NewRegistry(), Overridden: samplecodec.Milliseconds(), OverriddenJSONTags: true}
-	otherRegistry := store.Codec{Registry: samplecodec.Milliseconds(), Overridden: samplecodec.Milliseconds()}
 	for name, c := range map[string]struct {
 		consumer store.Codec
 		encoding payload.Encoding
 		stored   int64
 		want     time.Duration
 	}{
-		"the publisher's registry":         {registry, plain, 5000, 5 * time.Second},
-		"the publisher's registry, tags":   {tagged, tags, 5000, 5 * time.Second},
-		"tags, from the recipe":            {tagged, plain, 5e9, 5 * time.Second},
-		"a registry, from tags alone":      {registry, tags, 5e9, 5 * time.Second},
-		"no codec":                         {store.Codec{}, plain, 5e9, 5 * time.Second},
-		"a registry of the database":       {otherRegistry, plain, 5000, 5 * time.Second},
-		"recipe":                           {recipe, plain, 5e9, wait},
-		"recipe, from tags":                {recipe, tags, 5e9, wait},
-		"recipe, equal readings":           {recipe, plain, 0, 0},
-		"recipe over tags, from the next":  {taggedRecipe, tags, 5000, wait},
-		"recipe over tags, from a sibling": {taggedRecipe, plain, 5e9, 5 * time.Second},
+		"the publisher's registry":       {registry, plain, 5000, 5 * time.Second},
+		"the publisher's registry, tags": {tagged, tags, 5000, 5 * time.Second},
+		"tags, from the recipe":          {tagged, plain, 5e9, 5 * time.Second},
+		"a registry, from tags alone":    {registry, tags, 5e9, 5 * time.Second},
+		"no codec":                       {store.Codec{}, plain, 5e9, 5 * time.Second},
+		"an empty registry":              {store.Codec{Registry: bson.NewRegistry()}, plain, 5e9, 5 * time.Second},
 	} {
 		got, err := payload.Decode[time.Duration](codecOf(c.consumer), c.stored, payload.Format{Encoding: c.encoding})
 		if got != c.want || err != nil {
 			t.Errorf("%s: got %v, %v; want %v", name, got, err, c.want)
-		}
-	}
-}
-
-func TestTheRecipeTakesTheOnlyReadingThatFits(t *testing.T) {
-	recipe := codecOf(store.Codec{Registry: bson.NewRegistry(), Overridden: samplecodec.BigInts()})
-	for want, stored := range map[int64]any{1999: "1999", 0: bson.D{}} {
-		got, err := payload.Decode[*big.Int](recipe, stored, payload.Format{Encoding: payload.Client})
-		if err != nil || got.Int64() != want {
-			t.Errorf("%v: got %v, %v", stored, got, err)
 		}
 	}
 }

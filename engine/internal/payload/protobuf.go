@@ -1,18 +1,28 @@
 package payload
 
-// BSON sees only the exported fields of a protobuf message. It misses unknown fields and all of the
-// Opaque API, and cannot read a oneof. Data that would lose something in that way is stored with
-// its messages in their wire format.
+// A protobuf message is stored in its wire format, unless the client has a codec for it. BSON would
+// store Go's names of the exported fields, which a compatible change of the message does not keep.
 
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
+	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 )
+
+func declaresMessage(t reflect.Type) bool {
+	return slices.ContainsFunc(declaredTypes(t, nil), isMessage)
+}
 
 // isMessage reports whether the type is the struct of a protobuf message. A struct that embeds a
 // message inherits its methods, but may have other fields, so it is none.
@@ -37,85 +47,93 @@ func messageOf(v reflect.Value) proto.Message {
 	return pointerToCopy(v).Interface().(proto.Message)
 }
 
-// wireDialect returns BSON's defaults, with the wire format for each message that the type
-// declares. A codec for the interface proto.Message would also take a struct that embeds a message.
-func wireDialect(t reflect.Type, jsonTags bool) dialect {
+// withWireFormat returns the dialect for data of the type. A registry cannot be copied, so if the
+// type declares a message, a new one forwards to the codecs of the other declared types. A codec
+// for the interface proto.Message would also take a struct that embeds a message.
+func (d dialect) withWireFormat(t reflect.Type) dialect {
+	if !declaresMessage(t) {
+		return d
+	}
 	registry := bson.NewRegistry()
 	for _, declared := range declaredTypes(t, nil) {
-		if isMessage(declared) {
-			registry.RegisterTypeEncoder(declared, wireCodec{})
-			registry.RegisterTypeDecoder(declared, wireCodec{})
+		switch {
+		case declared.Kind() == reflect.Interface, d.hasOwnEncoder(reflect.New(declared).Elem()), d.hasOwnDecoder(declared):
+			registry.RegisterTypeEncoder(declared, forwarder{d.registry()})
+			registry.RegisterTypeDecoder(declared, forwarder{d.registry()})
+		case isMessage(declared):
+			registry.RegisterTypeEncoder(declared, wireCodec{d})
+			registry.RegisterTypeDecoder(declared, wireCodec{d})
 		}
 	}
-	return dialect{Registry: registry, JSONTags: jsonTags}
+	d.Registry = registry
+	return d
 }
 
-// encodeWithMessages encodes data with its messages in their wire format. The refusal says why the
-// dialect itself could not encode it.
-func (d dialect) encodeWithMessages(value reflect.Value, refusal error) (bson.RawValue, Format, error) {
-	// The client's codec may encrypt or redact, so storing the value without it is no remedy.
-	if coded := d.findCodec(value); coded != nil {
-		return bson.RawValue{}, Format{}, fmt.Errorf("%w (protobuf's wire format is not used beside the client's codec "+
-			"for data%s; register a codec for each message too, or publish the bytes of proto.Marshal)", refusal, coded.path)
+// forwarder leaves a value, with all its parts, to another registry.
+type forwarder struct{ registry *bson.Registry }
+
+func (f forwarder) EncodeValue(c bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
+	c.Registry = f.registry
+	encoder, err := c.LookupEncoder(v.Type())
+	switch {
+	case err == nil:
+		return encoder.EncodeValue(c, w, v)
+	case v.Kind() != reflect.Interface:
+		return err
+	case v.IsNil():
+		return w.WriteNull()
 	}
-	format := Format{Encoding: Protobuf, Registry: new(false)}
-	if d.JSONTags {
-		format.Encoding = ProtobufJSONTags
-	}
-	encoded, err := wireDialect(value.Type(), d.JSONTags).encodeWhole(value)
+	return f.EncodeValue(c, w, v.Elem())
+}
+
+func (f forwarder) DecodeValue(c bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
+	c.Registry = f.registry
+	decoder, err := c.LookupDecoder(v.Type())
 	if err != nil {
-		return bson.RawValue{}, Format{}, err
+		return err
 	}
-	return encoded, format, nil
+	return decoder.DecodeValue(c, r, v)
 }
 
-// findCodec returns the path of a part, outside of messages, that a registered codec writes.
-func (d dialect) findCodec(v reflect.Value) *lossError {
+// usesCodec reports whether a registered codec writes a part of the value, outside of messages.
+func (d dialect) usesCodec(v reflect.Value) bool {
 	switch t := v.Type(); {
+	case d.Registry == nil:
+		return false
 	case d.hasCodec(t):
-		return &lossError{}
+		return true
 	case isMessage(t), d.hasOwnEncoder(v) && t != reflect.TypeFor[bson.D]():
-		return nil
+		return false
 	}
-	return d.checkParts(v, d.findCodec)
-}
-
-// writesWire reports whether the dialect stores the type in protobuf's wire format.
-func (d dialect) writesWire(t reflect.Type) bool {
-	encoder, _ := d.registry().LookupEncoder(t)
-	_, ok := encoder.(wireCodec)
-	return ok
+	for part := range d.partsOf(v, func(kind reflect.Kind) bool { return v.Type().Elem() != scalarTypes[kind] }) {
+		if d.usesCodec(part) {
+			return true
+		}
+	}
+	return false
 }
 
 // compareMessages leaves it to protobuf to say what belongs to the value of a message.
-func (d dialect) compareMessages(sent, got reflect.Value) *lossError {
-	// Where the round trip of the whole data does not return the type, as in an interface, the
-	// caller passes the sent message twice.
-	if !sent.CanAddr() || (got.CanAddr() && sent.Addr().Equal(got.Addr())) {
-		got = d.readBack(sent)
-	}
-	if !equalMessages(messageOf(sent), messageOf(got)) {
-		return &lossError{reason: fmt.Sprintf("the protobuf message %v is not read back equal; "+
-			"declare the field or the topic with its generated type, or publish the bytes of proto.Marshal", sent.Type())}
-	}
-	return nil
-}
-
-func equalMessages(sent, got proto.Message) (equal bool) {
+func compareMessages(sent, got reflect.Value) (lost *lossError) {
 	// BSON restores the presence bits of an opaque message without the fields that they stand for.
 	defer func() { _ = recover() }()
-	return proto.Equal(sent, got)
+	lost = &lossError{reason: fmt.Sprintf("the protobuf message %v is not read back equal; check its tag", sent.Type())}
+	if proto.Equal(messageOf(sent), messageOf(got)) {
+		return nil
+	}
+	return lost
 }
 
 // wireCodec stores a message as binary data. It accepts a message that lacks a required field,
-// since the handler is to get what was published.
-type wireCodec struct{}
+// since the handler is to get what was published. Its dialect reads one that is stored as a
+// document, as by an earlier release or from a plain struct.
+type wireCodec struct{ dialect }
 
 func (wireCodec) EncodeValue(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) (err error) {
 	defer recoverMessage(v.Type(), &err)
 	message := messageOf(v)
-	if isTooDeep(message.ProtoReflect(), 0) {
-		return errors.New("the protobuf message refers to itself, or is nested too deeply")
+	if err := checkMessage(message); err != nil {
+		return err
 	}
 	wire, err := proto.MarshalOptions{AllowPartial: true, Deterministic: true}.Marshal(message)
 	if err != nil {
@@ -124,16 +142,43 @@ func (wireCodec) EncodeValue(_ bson.EncodeContext, w bson.ValueWriter, v reflect
 	return w.WriteBinary(wire)
 }
 
-func (wireCodec) DecodeValue(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) (err error) {
+func (c wireCodec) DecodeValue(context bson.DecodeContext, r bson.ValueReader, v reflect.Value) (err error) {
 	defer recoverMessage(v.Type(), &err)
-	if r.Type() == bson.TypeNull {
-		return r.ReadNull()
-	}
-	wire, _, err := r.ReadBinary()
-	if err != nil {
+	var stored bson.RawValue
+	if err := (forwarder{c.registry()}).DecodeValue(context, r, reflect.ValueOf(&stored).Elem()); err != nil {
 		return err
 	}
-	return proto.UnmarshalOptions{AllowPartial: true}.Unmarshal(wire, messageOf(v))
+	if stored.Type == bson.TypeEmbeddedDocument {
+		return c.decodeByNames(stored.Document(), messageOf(v))
+	}
+	_, wire, ok := stored.BinaryOK()
+	if !ok && stored.Type != bson.TypeNull {
+		return fmt.Errorf("cannot decode %v into the protobuf message %v", stored.Type, v.Type())
+	}
+	if err := (proto.UnmarshalOptions{AllowPartial: true}).Unmarshal(wire, messageOf(v)); err != nil {
+		return err
+	}
+	return checkMessage(messageOf(v))
+}
+
+// decodeByNames fails if the document has a value that no field of the message has taken.
+func (d dialect) decodeByNames(document bson.Raw, message proto.Message) error {
+	if err := d.decodeInto(message, document); err != nil {
+		return err
+	}
+	taken := map[string]bool{}
+	for path := range d.leavesOf(message) {
+		taken[strings.ToLower(path)] = true // the decoder also finds a name in lower case
+	}
+	zeros := slices.Collect(maps.Values(dialect{}.leavesOf(bson.A{nil, false, 0, 0.0, "", []byte{}})))
+	stored := dialect{}.leavesOf(document)
+	for _, path := range slices.Sorted(maps.Keys(stored)) {
+		if !taken[strings.ToLower(path)] && !slices.Contains(zeros, stored[path]) {
+			return fmt.Errorf("the message is stored by the names of its fields, and %T has no exported field for %s; "+
+				"handle the event with the type that has published it", message, strings.TrimPrefix(path, ".data."))
+		}
+	}
+	return nil
 }
 
 // recoverMessage turns a panic into an error. The zero value of a dynamic message panics, since it
@@ -144,28 +189,24 @@ func recoverMessage(t reflect.Type, err *error) {
 	}
 }
 
-// isTooDeep is checkDepth for a message, whose fields may be private.
-func isTooDeep(message protoreflect.Message, depth int) bool {
-	tooDeep := depth == maxDepth
-	visit := func(value protoreflect.Value) bool {
-		if inner, ok := value.Interface().(protoreflect.Message); ok && !tooDeep {
-			tooDeep = isTooDeep(inner, depth+1)
+// checkMessage is checkDepth for a message, whose fields may be private. It also refuses a value of
+// another wire type than its field's, which protobuf keeps as unknown while the field reads zero.
+func checkMessage(message proto.Message) error {
+	return protorange.Options{Resolver: (*protoregistry.Types)(nil)}.Range(message.ProtoReflect(), func(at protopath.Values) error {
+		inner, ok := at.Index(-1).Value.Interface().(protoreflect.Message)
+		if !ok {
+			return nil
 		}
-		return !tooDeep
-	}
-	message.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-		switch {
-		case field.Message() == nil:
-		case field.IsMap():
-			value.Map().Range(func(_ protoreflect.MapKey, element protoreflect.Value) bool { return visit(element) })
-		case field.IsList():
-			for i := range value.List().Len() {
-				visit(value.List().Get(i))
+		if at.Len() > maxDepth {
+			return errors.New("the protobuf message refers to itself, or is nested too deeply")
+		}
+		for unknown := inner.GetUnknown(); len(unknown) > 0; {
+			number, _, length := protowire.ConsumeField(unknown)
+			if field := inner.Descriptor().Fields().ByNumber(number); field != nil {
+				return fmt.Errorf("field %d of the protobuf message has another type than %s", number, field.FullName())
 			}
-		default:
-			visit(value)
+			unknown = unknown[length:]
 		}
-		return !tooDeep
-	})
-	return tooDeep
+		return nil
+	}, nil)
 }

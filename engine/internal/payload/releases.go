@@ -12,15 +12,6 @@ import (
 const migrationAdvice = "This event is of an earlier release, and names no types: if the value was meant for the codec, " +
 	"run the migration in docs/engine/old-events.md#ambiguous-events"
 
-// publisherHadRegistry returns Format.Registry. Release 0.4 did not store that, and took every
-// publisher to be set up like the consumer.
-func (c Codec) publisherHadRegistry(format Format) bool {
-	if format.Registry != nil {
-		return *format.Registry
-	}
-	return !c.overridden || format.Encoding == ClientJSONTags
-}
-
 // olderEventShowsUncoded reports whether Format.Codecs says that no codec has written the part.
 func (f Format) olderEventShowsUncoded(p part) bool {
 	return f.Codecs != nil && !slices.ContainsFunc(f.Codecs, func(pattern string) bool {

@@ -111,9 +111,6 @@ func (d dialect) checkUntyped(v reflect.Value) *lossError {
 		return nil
 	case t == reflect.TypeFor[time.Time](), t == reflect.TypeFor[json.Number](): // compare checks them
 		return nil
-	case isMessage(t) && d.writesWire(t):
-		return &lossError{reason: fmt.Sprintf("in an interface, the protobuf message %v would arrive as bytes; "+
-			"declare the field with its type", t)}
 	case d.hasCodec(t): // a registered codec says what stands for the value
 		return nil
 	case t.Kind() == reflect.Pointer:
@@ -121,6 +118,9 @@ func (d dialect) checkUntyped(v reflect.Value) *lossError {
 		return d.checkSameJSON(v)
 	case d.hasOwnEncoder(v):
 		return nil
+	case isMessage(t) && compareMessages(v, d.readBack(v)) != nil:
+		return &lossError{reason: fmt.Sprintf("in an interface, the protobuf message %v is stored as a map, which cannot hold "+
+			"all of it; declare the field or the topic with its type", t)}
 	case t.Kind() == reflect.Struct:
 		if lost := d.checkJSONNames(t); lost != nil {
 			return lost

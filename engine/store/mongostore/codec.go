@@ -20,17 +20,12 @@ func (s *Store) Codec() (store.Codec, error) {
 	registry, err1 := privateField[bson.Registry](s.original, "registry")
 	standard, err2 := privateField[bson.Registry](mongo.NewSingleResultFromDocument(bson.D{}, nil, nil), "reg")
 	o, err3 := privateField[options.BSONOptions](s.original, "bsonOpts")
-	ofClient, err4 := privateField[bson.Registry](s.original.Client(), "registry")
-	clientOptions, err5 := privateField[options.BSONOptions](s.original.Client(), "bsonOpts")
-	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return store.Codec{}, fmt.Errorf("mongostore: unsupported version of the driver: %w", err)
 	}
 	var codec store.Codec
 	if registry != standard {
 		codec.Registry = registry
-	}
-	if ofClient != registry && ofClient != standard {
-		codec.Overridden, codec.OverriddenJSONTags = ofClient, clientOptions != nil && clientOptions.UseJSONStructTags
 	}
 	if o == nil {
 		return codec, nil

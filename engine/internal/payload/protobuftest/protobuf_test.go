@@ -79,13 +79,86 @@ func TestAMessageArrivesEqual(t *testing.T) {
 	wantEqual(t, &hidden{nested}, payload.Protobuf)
 }
 
-func TestAMessageThatBSONKeepsIsStoredAsADocument(t *testing.T) {
+func reread[T, Sent any](t *testing.T, sent Sent) (T, error) {
+	t.Helper()
+	stored, format, err := payload.Encode(defaults, sent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return payload.Decode[T](defaults, stored, format)
+}
+
+// Field 1 is an int64 named "seconds" in a Duration and "value" in an Int64Value. In a Value it is
+// an enum.
+func TestAMessageIsReadByItsFieldNumbers(t *testing.T) {
 	sent := durationpb.New(90 * time.Second)
-	wantEqual(t, sent, payload.Default)
-	got, _, err := payload.Encode(defaults, sent)
-	want, _ := bson.Marshal(bson.D{{Key: "seconds", Value: int64(90)}, {Key: "nanos", Value: int32(0)}})
-	if err != nil || !reflect.DeepEqual(got.Value, want) {
+	wantEqual(t, sent, payload.Protobuf)
+	if got, err := reread[*wrapperspb.Int64Value](t, sent); got.GetValue() != 90 || err != nil {
+		t.Errorf("under another name: got %v, %v", got, err)
+	}
+	if got, err := reread[*hidden](t, durationpb.New(1)); err == nil || !strings.Contains(err.Error(), "field 2") {
+		t.Errorf("with another wire type: got %v, %v", got, err)
+	}
+}
+
+// Earlier releases have stored a simple message as they store this struct.
+func TestAMessageThatIsStoredByNamesArrivesWholeOrNotAtAll(t *testing.T) {
+	type duration struct{ Seconds, Nanos int64 }
+	if got, err := reread[*durationpb.Duration](t, duration{90, 1}); got.AsDuration() != 90*time.Second+1 || err != nil {
+		t.Errorf("with the same names: got %v, %v", got, err)
+	}
+	if got, err := reread[*wrapperspb.Int64Value](t, bson.M{"Value": 7, "removed": ""}); got.GetValue() != 7 || err != nil {
+		t.Errorf("without a field that is empty: got %v, %v", got, err)
+	}
+	_, renamed := reread[[]*wrapperspb.Int64Value](t, []duration{{Seconds: 90}})
+	_, opaque := reread[*hidden](t, duration{Seconds: 90})
+	for _, err := range []error{renamed, opaque} {
+		if err == nil || !strings.Contains(err.Error(), "no exported field for seconds") {
+			t.Errorf("got %v, want the lost field", err)
+		}
+	}
+}
+
+func TestAMessageHasItsWireFormatBesideTheClientsCodecs(t *testing.T) {
+	type order[M any] struct {
+		Wait    time.Duration
+		Extra   map[string]any
+		Labels  bson.D
+		Message M
+	}
+	client := payload.New(store.Codec{Registry: samplecodec.Milliseconds()}, false)
+	sent := order[*durationpb.Duration]{
+		5 * time.Second, map[string]any{"wait": time.Second}, bson.D{{Key: "wait", Value: time.Second}}, durationpb.New(time.Minute),
+	}
+	stored, format, err := payload.Encode(client, sent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if wait := stored.Document().Lookup("wait"); wait.AsInt64() != 5000 {
+		t.Errorf("the codec was bypassed: %v", stored)
+	}
+	got, err := payload.Decode[order[*wrapperspb.Int64Value]](client, stored, format)
+	if err != nil || got.Wait != sent.Wait || got.Extra["wait"] != int64(1000) || got.Labels[0].Value != int64(1000) || got.Message.GetValue() != 60 {
 		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+func TestAMessageWithACodecIsStoredByThat(t *testing.T) {
+	registry, message := bson.NewRegistry(), reflect.TypeFor[*wrapperspb.StringValue]()
+	registry.RegisterTypeEncoder(message, bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
+		return w.WriteString(v.Interface().(*wrapperspb.StringValue).GetValue())
+	}))
+	registry.RegisterTypeDecoder(message, bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
+		text, err := r.ReadString()
+		v.Set(reflect.ValueOf(wrapperspb.String(text)))
+		return err
+	}))
+	client, sent := payload.New(store.Codec{Registry: registry}, false), wrapperspb.String("ada")
+	if stored, _, err := payload.Encode(client, sent); err != nil || stored.Type != bson.TypeString {
+		t.Errorf("got %v, %v", stored, err)
+	}
+	if got := deliver(t, client, client, sent, payload.Client); !proto.Equal(got, sent) {
+		t.Errorf("got %v", got)
 	}
 }
 
@@ -130,14 +203,12 @@ func TestAMessageThatCannotArriveIsRefused(t *testing.T) {
 	list := &structpb.ListValue{}
 	ring := structpb.NewListValue(list)
 	list.Values = append(list.Values, ring)
-	bigInts := payload.New(store.Codec{Registry: samplecodec.BigInts()}, false)
 	for want, err := range map[string]error{
-		"data[m] would be lost: the protobuf message": refusalOf(defaults, map[string]any{"m": message}),
-		"data.Extra would be lost: in an interface":   refusalOf(defaults, mixed{Message: message, Extra: message}),
-		"data.Amount would be lost":                   refusalOf(defaults, mixed{Message: message, Amount: big.NewInt(1)}),
-		"the client's codec for data.Amount":          refusalOf(bigInts, mixed{Message: message, Amount: big.NewInt(1)}),
-		"dynamicpb.Message":                           refusalOf(defaults, dynamic),
-		"refers to itself":                            refusalOf(defaults, &hidden{ring}),
+		"data[m] would be lost: in an interface":    refusalOf(defaults, map[string]any{"m": message}),
+		"data.Extra would be lost: in an interface": refusalOf(defaults, mixed{Message: message, Extra: message}),
+		"data.Amount would be lost":                 refusalOf(defaults, mixed{Message: message, Amount: big.NewInt(1)}),
+		"dynamicpb.Message":                         refusalOf(defaults, dynamic),
+		"refers to itself":                          refusalOf(defaults, &hidden{ring}),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
