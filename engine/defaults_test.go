@@ -109,7 +109,7 @@ func TestAGroupWithThreeRetriesByDefaultGetsTheLongerDefault(t *testing.T) {
 		s.subscribe(former, engine.SubscribeOptions{MaxRetries: 3}, s.calls().handler(0)) // stored as by Pulse
 		s.want("close", former.Close(s.ctx), nil)
 		subscription := s.subscribe(s.engine(quietly("billing")), unset, s.calls().handler(0))
-		s.want("retries", subscription.Options().MaxRetries, 25)
+		s.want("retries", subscription.Options().MaxRetries, engine.NoRetryLimit)
 		s.want("what Pulse reads", document.Get(s.find("subscriptions", nil)[0], "maxRetries"), 3)
 	})
 }

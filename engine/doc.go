@@ -28,8 +28,9 @@
 // # Retries
 //
 // A handler's error is retried with exponential backoff and jitter, by default 25 times over about
-// 13 hours. The delivery is then listed as failed. A handler can change that by returning
-// [Permanent], [RetryAfter] or [Snooze].
+// 13 hours. The delivery is then listed as failed. An ordered topic retries until the event
+// succeeds or an operator skips it, unless it has a [SubscribeOptions.MaxRetries]. A handler can
+// change that by returning [Permanent], [RetryAfter] or [Snooze].
 //
 // # Guarantees
 //

@@ -15,6 +15,8 @@ var (
 	ErrConfiguration = errors.New("fencepost: configuration")
 	// ErrIndex is wrapped by every [*IndexError].
 	ErrIndex = errors.New("fencepost: index")
+	// ErrKeyReused is wrapped by every [*KeyReusedError].
+	ErrKeyReused = errors.New("fencepost: " + protocol.KeyReused)
 	// ErrLeaseLost means that a worker no longer owns its attempt. It is the cause with which the
 	// handler's context is cancelled. Options.OnError gets it when an outcome was fenced out.
 	ErrLeaseLost = process.ErrLeaseLost
@@ -42,6 +44,26 @@ func (e *ConfigurationError) Error() string {
 }
 
 func (e *ConfigurationError) Unwrap() error { return ErrConfiguration }
+
+// KeyReusedError reports messages that were not stored, because the topic has an event with the
+// same PublishOptions.Key and other data. Publishing them again fails in the same way. It wraps
+// [ErrKeyReused].
+type KeyReusedError struct {
+	Topic    string
+	Key      string // of the first such message
+	Messages []int  // their indexes in the argument of PublishAll; 0 for Publish
+}
+
+func (e *KeyReusedError) Error() string {
+	what := "the message is"
+	if len(e.Messages) > 1 {
+		what = fmt.Sprintf("%d such messages are", len(e.Messages))
+	}
+	return fmt.Sprintf("%v: topic %s has an event with Key %.100q, so %s not stored; "+
+		"give each event a Key of its own, and use OrderingKey for what events share", ErrKeyReused, e.Topic, e.Key, what)
+}
+
+func (e *KeyReusedError) Unwrap() error { return ErrKeyReused }
 
 // IndexError reports an index that differs from the expected one, is lost, or cannot be built. The
 // engine never drops or replaces an index; that is left to you. It wraps [ErrIndex] and Cause.
@@ -89,7 +111,7 @@ func (e *IndexError) Unwrap() []error {
 }
 
 // BlockedError reports that an ordered topic waits for an event that keeps failing. It goes on when
-// the event succeeds or runs out of retries, or an operator skips it.
+// the event succeeds, an operator skips it, or it has used up a MaxRetries that the group has set.
 type BlockedError struct {
 	Topic, EventID string
 	Failures       int

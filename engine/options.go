@@ -52,9 +52,10 @@ type Options struct {
 
 	// EventRetention is how long an event is kept at least, after its publication and delay. The
 	// longest applies among that of its publisher and those of the topic's groups. A group's is
-	// that of the replica that has subscribed last. An event stays beyond that until every group
-	// has finished it, and while its topic has no group. Running engines delete it then, so a
-	// database without one keeps its events. Default 7 days; KeepForever keeps every event.
+	// the longest with which a replica of its SubscribeOptions.Version has subscribed. An event
+	// stays beyond that until every group has finished it, and while its topic has no group.
+	// Running engines delete it then, so a database without one keeps its events. Default 7 days;
+	// KeepForever keeps every event.
 	EventRetention time.Duration
 	// HistoryRetention is how long a delivery and its attempts are kept after it has succeeded, or
 	// was skipped or dismissed. A failed one stays until it is retried or dismissed. It must exceed
@@ -65,7 +66,8 @@ type Options struct {
 	// ExpireUnfinished loses this group's work to bound the storage, as Pulse does: the group holds
 	// no event beyond its retention, and its failed deliveries go after HistoryRetention. It costs
 	// no other group an event. In a publisher, it lets the events of a topic without a group go.
-	// It does not apply to a topic that the group orders by key.
+	// It does not apply to a topic that the group orders by key. It is part of the group's policy,
+	// so raise SubscribeOptions.Version to change it.
 	ExpireUnfinished bool
 	// PollInterval is how often a process scans for work and runs recovery without a notification.
 	// Default 3 s, at least 1 ms, at most 24 h.

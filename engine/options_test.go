@@ -136,7 +136,7 @@ func TestPolicyConflictErrorQuotesTheStoredPolicy(t *testing.T) {
 		}
 		_, err := orders.Subscribe(ctx, second, engine.SubscribeOptions{MaxRetries: 9}, handle)
 		wantConfigurationError(t, err, "SubscribeOptions for topic order.created")
-		if err == nil || !strings.Contains(err.Error(), "maxRetries: 25") || !strings.Contains(err.Error(), "maxRetries: 9") {
+		if err == nil || !strings.Contains(err.Error(), "maxRetries: no limit") || !strings.Contains(err.Error(), "maxRetries: 9") {
 			t.Errorf("the error does not quote both: %v", err)
 		}
 		if _, err := orders.Subscribe(ctx, second, engine.SubscribeOptions{}, handle); err != nil {

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,8 +23,10 @@ type PublishOptions struct {
 	// Headers are passed to handlers as Event.Headers.
 	Headers map[string]string
 	// Key makes the publication idempotent. While the topic has an event with this key (see
-	// Options.EventRetention), publishing again stores nothing and returns the same ID, even if the
-	// data differs. Never reuse a key for another event. Default: none.
+	// Options.EventRetention), publishing again stores nothing and returns the same ID. If the data
+	// differs, it also returns a [*KeyReusedError]. Only the data is compared, whatever the order
+	// of its maps, so leave out of it what changes with each try, such as the current time.
+	// Default: none.
 	Key string
 	// Delay makes handlers start no earlier than this long after the event is stored, by the
 	// database's clock. Its retention counts from then. In an ordered topic the event keeps its
@@ -65,6 +68,13 @@ func (t Topic[T]) Publish(ctx context.Context, e *Engine, data T, options ...Pub
 	if err != nil {
 		return "", err
 	}
+	if message.Key != "" {
+		ids, err := t.store(ctx, e, []publisher.Message{message})
+		if len(ids) == 0 {
+			return "", err
+		}
+		return ids[0], err
+	}
 	e.process.Host.Enter(func() { id, err = e.publisher.Publish(ctx, t.name, message) })
 	e.observePublication(ctx, t.name, id, err)
 	return id, err
@@ -86,6 +96,9 @@ type Message[T any] struct {
 // It is not atomic, unless ctx belongs to a transaction. With an error it returns the IDs of the
 // leading messages that are certainly stored. Each of the others may or may not be. Like Publish,
 // it resends events while the outcome of a write is unknown.
+//
+// A reused key does not stop the other messages. Its message gets the ID of the key's event, and
+// the [*KeyReusedError] lists it.
 func (t Topic[T]) PublishAll(ctx context.Context, e *Engine, messages []Message[T]) (ids []string, err error) {
 	if err := t.validate(); err != nil {
 		return nil, err
@@ -103,15 +116,29 @@ func (t Topic[T]) PublishAll(ctx context.Context, e *Engine, messages []Message[
 			return nil, fmt.Errorf("%w (message %d of %d)", err, i+1, len(messages))
 		}
 	}
-	e.process.Host.Enter(func() { ids, err = e.publisher.PublishAll(ctx, t.name, encoded) })
+	return t.store(ctx, e, encoded)
+}
+
+// store is PublishAll for encoded messages.
+func (t Topic[T]) store(ctx context.Context, e *Engine, messages []publisher.Message) (ids []string, err error) {
+	var result publisher.Result
+	e.process.Host.Enter(func() { result, err = e.publisher.PublishAll(ctx, t.name, messages) })
 	// The call has failed if any batch has, so the observer sees the error first.
-	for range messages[len(ids):] {
+	for range messages[len(result.IDs):] {
 		e.observePublication(ctx, t.name, "", err)
 	}
-	for _, id := range ids {
-		e.observePublication(ctx, t.name, id, nil)
+	outcomes := make([]error, len(result.IDs))
+	if len(result.Reused) > 0 {
+		reused := &KeyReusedError{Topic: t.name, Key: messages[result.Reused[0]].Key, Messages: result.Reused}
+		for _, i := range result.Reused {
+			outcomes[i] = reused
+		}
+		err = errors.Join(err, reused)
 	}
-	return ids, err
+	for i, id := range result.IDs {
+		e.observePublication(ctx, t.name, id, outcomes[i])
+	}
+	return result.IDs, err
 }
 
 // A MongoDB document has at most 16 MiB. An event needs room for the fields that discovery adds
@@ -139,6 +166,9 @@ func encode[T any](e *Engine, topic string, data T, options PublishOptions) (pub
 	message := publisher.Message{
 		Data: encoded, Format: format, Headers: options.Headers, Key: options.Key, Delay: roundDelay(options.Delay),
 		OrderingKey: options.OrderingKey, Size: len(topic) + len(options.OrderingKey) + len(encoded.Value),
+	}
+	if options.Key != "" {
+		message.Repeats = publisher.Repeats[T](e.codec, message)
 	}
 	for _, name := range slices.Sorted(maps.Keys(options.Headers)) {
 		message.Size += len(name) + len(options.Headers[name]) + 7 // type, length and two terminators

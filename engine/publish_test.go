@@ -164,7 +164,7 @@ func (s slowBatchStore) Run(ctx context.Context, command store.Command) (store.R
 	case s.refuses:
 		return store.Reply{}, &store.Error{Code: 13, Message: "not authorized"}
 	case protocol.EventRestamp:
-		*s.stamped++
+		*s.stamped += len(command.Statements)
 	}
 	reply, err := s.Store.Run(ctx, command)
 	if err != nil || command.Point != protocol.Publish {

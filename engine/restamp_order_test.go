@@ -74,3 +74,29 @@ func TestRestampedEventsKeepTheirOrderInABacklog(t *testing.T) {
 		}
 	}
 }
+
+func TestALateBatchIsRestampedWithFewCommandsAndKeepsItsOrder(t *testing.T) {
+	const events = 200
+	late := "stall process=any point=event.publish position=unanswered span=12s\n"
+	for plan, commands := range map[string]int{
+		late: 1,
+		late + "stall process=any point=event.restamp position=unanswered span=100s": 3, // then in halves
+	} {
+		parsed, err := faults.Parse(plan)
+		if err != nil {
+			t.Fatal(err)
+		}
+		runInVirtualTime(t, sim.Config{Plan: parsed}, func(s *fixture) {
+			options := quietly("shop")
+			sent := s.tally(&options)
+			ids := s.publishAll(s.engine(options), make([]engine.Message[string], events)...)
+			s.want("restamps", sent[protocol.EventRestamp], commands)
+			stamps := map[string]bson.Timestamp{}
+			for _, event := range s.find("events", bson.D{{Key: "firstSequence", Value: bson.D{{Key: "$exists", Value: true}}}}) {
+				stamps[document.Text(event, "_id")] = document.Get(event, "sequence").(bson.Timestamp)
+			}
+			s.want("restamped events", len(stamps), events)
+			s.want("in order", slices.IsSortedFunc(ids, func(a, b string) int { return stamps[a].Compare(stamps[b]) }), true)
+		})
+	}
+}

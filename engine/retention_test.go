@@ -437,3 +437,27 @@ func TestTheGroupsOfOneDeployStartAlikeOnAnOldTopicAndLogWhatTheyOmit(t *testing
 		}
 	})
 }
+
+// Each group but the last joins a deploy shortly before its end.
+func TestANewGroupGetsTheEventsSinceEachGroupOfTheLast15Minutes(t *testing.T) {
+	simulateFor(t, time.Hour, func(s *fixture) {
+		slowly := func(group string) engine.Options {
+			options := quietly(group)
+			options.PollInterval = time.Minute
+			return options
+		}
+		publisher, groups := s.engine(slowly("shop")), map[int]*calls{}
+		firstOwed := map[int]int{0: 0, 14: 0, 16: 14, 30: 14, 32: 30}
+		for minute := range 35 {
+			if _, starts := firstOwed[minute]; starts {
+				_, groups[minute] = s.join(slowly(fmt.Sprint("group-", minute)), unset)
+			}
+			s.wait(30 * time.Second)
+			s.publish(publisher, "order")
+			s.wait(30 * time.Second)
+		}
+		for minute, first := range firstOwed {
+			s.want(fmt.Sprint("the events of the group of minute ", minute), groups[minute].count(), 35-first)
+		}
+	})
+}

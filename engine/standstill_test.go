@@ -280,7 +280,8 @@ func unhurried(group string) engine.Options {
 func TestTheThirdDefaultTimeoutFailsADeliveryThatCanBeRetried(t *testing.T) {
 	simulateFor(t, 5*time.Hour, func(s *fixture) {
 		eng, work := s.engine(unhurried("billing")), 40*time.Minute
-		s.subscribe(eng, unset, func(ctx context.Context, _ engine.Event[string]) error { return s.pause(ctx, work) })
+		s.subscribe(eng, engine.SubscribeOptions{Unordered: true},
+			func(ctx context.Context, _ engine.Event[string]) error { return s.pause(ctx, work) })
 		ids := s.publish(eng, "a")
 		s.wait(3 * time.Hour)
 		s.want("attempts", s.outcomes(nil), "1 handler_timeout, 2 handler_timeout, 3 handler_timeout")
@@ -307,7 +308,7 @@ func TestTheDefaultNumberOfRetriesKeepsTheDefaultCap(t *testing.T) {
 
 func TestUndecodableEventsFailOnceARolloutIsOver(t *testing.T) {
 	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
-		eng, seen := s.join(quietly("billing"), unset)
+		eng, seen := s.join(quietly("billing"), engine.SubscribeOptions{MaxRetries: 25})
 		ids, err := engine.NewTopic[bool](jobs.Name()).PublishAll(s.ctx, eng, make([]engine.Message[bool], 3))
 		if err != nil {
 			s.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 	"github.com/fencepost-sim/fencepost/engine/internal/payload"
+	"github.com/fencepost-sim/fencepost/engine/internal/publisher"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
@@ -41,15 +42,12 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 		return nil, err
 	}
 	s := &Subscription{engine: e, options: options}
-	policy, truncated := options.storedPolicies(asked, e.options.HistoryRetention)
+	policy := options.storedPolicy(asked, e.options)
 	timeout := max(0, options.Timeout)
 	defaultStart := asked.OffsetReset == "" && options.Replaces == ""
-	replica := lifecycle.ReplicaOptions{
-		EventRetention: storedDuration(e.options.EventRetention), HistoryRetention: policy.Retention,
-		Timeout: storedDuration(options.Timeout),
-		// A deleted failure would free its key, and the events behind it would have expired.
-		ExpireUnfinished: e.options.ExpireUnfinished && !options.OrderByKey,
-	}
+	truncated := options.truncatedPolicy(e.options.HistoryRetention)
+	truncated.Keeping = policy.Keeping
+	replica := lifecycle.ReplicaOptions{Keeping: policy.Keeping, Timeout: storedDuration(options.Timeout)}
 	e.process.Host.Enter(func() {
 		e.listen()
 		s.topic, err = e.topics.Subscribe(ctx, t.name, subscription.Request{
@@ -77,9 +75,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 // untyped wraps a typed handler in one that decodes the stored event first.
 func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
 	return func(ctx context.Context, stored lifecycle.Event, running lifecycle.Attempt) error {
-		data, err := payload.Decode[T](e.codec, stored.Data, payload.Format{
-			Encoding: payload.Encoding(stored.Encoding), Registry: stored.Registry, Uncoded: stored.Uncoded, Codecs: stored.Codecs,
-		})
+		data, err := payload.Decode[T](e.codec, stored.Data, publisher.FormatOf(stored))
 		if err != nil {
 			err = &decodeError{fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.Topic, stored.ID, data, err)}
 			// While a rollout may be under way, another replica's type may fit.

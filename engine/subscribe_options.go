@@ -23,9 +23,10 @@ const (
 
 // OffsetReset says where a new subscription begins. It has no effect once the group has one.
 //
-// By default, groups that first subscribe within 15 minutes of each other get the same events,
-// whichever starts first. A topic's first groups begin with the events that no group has had, so a
-// publisher may start before its consumers. Later ones begin at the Latest of the first among them.
+// By default, the groups of a deploy get the same events, whichever starts first. A topic's first
+// groups begin with the events that no group has had, so a publisher may start before its
+// consumers. A later one gets at least the events since any group that has first subscribed in the
+// 15 minutes before it.
 type OffsetReset string
 
 const (
@@ -40,29 +41,30 @@ const (
 // NoRetries, as MaxRetries, makes the first attempt the only one.
 const NoRetries = -1
 
+// NoRetryLimit, as MaxRetries, retries until the event succeeds or an operator skips it. From the
+// 26th retry on, the backoff is at least a second.
+const NoRetryLimit = lifecycle.NoRetryLimit
+
 // NoDelay, as RetryDelay, retries at once.
 const NoDelay time.Duration = -1
 
 // NoTimeout, as Timeout, lets a handler run for as long as it takes.
 const NoTimeout time.Duration = -1
 
-const (
-	// The default retries take about 13 hours, which outlasts an outage of a handler's dependency.
-	defaultRetries = 25
-	// retriesOfPulse is the default of a replica of Pulse, which may share the group.
-	retriesOfPulse = 3
-)
+// retriesOfPulse is the default of a replica of Pulse, which may share the group.
+const retriesOfPulse = 3
 
 // SubscribeOptions configures a subscription. The zero value of a field selects its default.
 //
-// All fields but MaxConcurrency, Timeout and Replaces, together with Options.HistoryRetention, are
-// the group's policy. Its replicas must agree on it; see Version.
+// All fields but MaxConcurrency, Timeout and Replaces, together with Options.HistoryRetention and
+// Options.ExpireUnfinished, are the group's policy. Its replicas must agree on it; see Version.
 type SubscribeOptions struct {
 	// Version numbers the policy. Raise it to change the policy: a higher version atomically
 	// replaces the stored one, and running replicas follow when they next discover events. A
 	// replica with a lower version adopts the stored policy. One with the same version and other
 	// options is refused. Unordered, OrderByKey and Delivery cannot change, since attempts may be
-	// running under the old rule: see Replaces.
+	// running under the old rule: see Replaces. A shorter Options.EventRetention needs a higher
+	// version too.
 	// Default 0, at most 1,000,000,000.
 	Version int
 	// Unordered lets the topic's events run concurrently. By default they run one at a time, in the
@@ -81,8 +83,8 @@ type SubscribeOptions struct {
 	// Delivery defaults to AtLeastOnce.
 	Delivery Guarantee
 	// MaxRetries is how many attempts may follow the first. Default 25, which with the other
-	// defaults take about 13 hours. At most 1,000,000; NoRetries for none. Always none with
-	// AtMostOnce.
+	// defaults take about 13 hours. An ordered topic goes on after the last, so there the default
+	// is NoRetryLimit. At most 1,000,000; NoRetries for none. Always none with AtMostOnce.
 	MaxRetries int
 	// RetryDelay is the wait before the second attempt. Default 1 s; NoDelay for none. It is
 	// rounded down to milliseconds. One below 1 ms counts as 1 ms, and the backoff is then capped
@@ -102,7 +104,8 @@ type SubscribeOptions struct {
 	// fails, its attempt has CodeHandlerTimeout and is retried as usual; it may snooze instead. The
 	// context has no deadline, so its Err is context.Canceled: test context.Cause. Default
 	// 30 minutes; NoTimeout for none. The third timeout of 30 minutes in a row fails the delivery,
-	// since a handler that needs longer would only repeat its work.
+	// since a handler that needs longer would only repeat its work, unless the retries have no
+	// limit.
 	//
 	// The time in which a guard of engine/idempotency waits does not count, and each rerun after a
 	// write conflict starts anew.
@@ -169,12 +172,13 @@ func (o *SubscribeOptions) retryDefaults() error {
 	}
 	switch {
 	case o.MaxRetries == 0:
-		o.MaxRetries = defaultRetries
+		o.MaxRetries = lifecycle.DefaultRetries
 		o.MaxRetryDelay = cmp.Or(o.MaxRetryDelay, max(lifecycle.DefaultMaxDelay, o.RetryDelay))
 	case o.MaxRetries == NoRetries:
 		o.MaxRetries = 0
+	case o.MaxRetries == NoRetryLimit:
 	case o.MaxRetries < 0 || o.MaxRetries > 1_000_000:
-		return &ConfigurationError{"SubscribeOptions.MaxRetries", o.MaxRetries, "NoRetries, or 1 to 1000000"}
+		return &ConfigurationError{"SubscribeOptions.MaxRetries", o.MaxRetries, "NoRetries, NoRetryLimit, or 1 to 1000000"}
 	}
 	switch {
 	case o.RetryDelay == 0:
@@ -199,23 +203,27 @@ func (o *SubscribeOptions) validateLongestDelay() error {
 	return nil
 }
 
-// storedPolicies returns the policy, and the same with its durations rounded down. asked are the
-// options before their defaults were filled in. The default retries are stored as an extension of
-// Pulse's.
-func (o SubscribeOptions) storedPolicies(asked SubscribeOptions, retention time.Duration) (policy, truncated lifecycle.Policy) {
+// storedPolicy returns the group's policy. asked are the options before their defaults were filled
+// in. The default retries are stored as an extension of Pulse's.
+func (o SubscribeOptions) storedPolicy(asked SubscribeOptions, engine Options) lifecycle.Policy {
 	var extension lifecycle.Extension
 	if asked.MaxRetries == 0 && o.Delivery == AtLeastOnce {
-		inForce := o.policy(retention)
+		inForce := o.policy(engine.HistoryRetention)
 		extension = lifecycle.Extension{MaxRetries: inForce.MaxRetries, MaxDelay: inForce.MaxDelay}
 		o.MaxRetries, o.MaxRetryDelay = retriesOfPulse, asked.MaxRetryDelay
 	}
-	policy = o.policy(retention)
+	policy := o.policy(engine.HistoryRetention)
 	policy.Extension = extension
-	return policy, o.truncatedPolicy(retention)
+	policy.Keeping = lifecycle.Keeping{
+		EventRetention: storedDuration(engine.EventRetention), HistoryRetention: policy.Retention,
+		// A deleted failure would free its key, and the events behind it would have expired.
+		ExpireUnfinished: engine.ExpireUnfinished && !o.OrderByKey,
+	}
+	return policy
 }
 
-// policy rounds up a delay that would otherwise leave the multiplier nothing to grow. It rounds up
-// no other, since earlier releases refuse a policy that differs from their own.
+// policy rounds durations down to milliseconds, but a delay up if that would leave the multiplier
+// nothing to grow.
 func (o SubscribeOptions) policy(retention time.Duration) lifecycle.Policy {
 	p := o.truncatedPolicy(retention)
 	if o.RetryDelay <= 0 || p.RetryDelay > 0 {

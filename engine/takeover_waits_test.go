@@ -82,8 +82,6 @@ func TestAWaitSurvivesTwoTakeovers(t *testing.T) {
 	}
 }
 
-// When release 0.4 replaces a group, it keeps that group's skip list, and copies no delivery
-// after the cursors.
 func TestTakeoverListsNoUnfinishedEventAsSkipped(t *testing.T) {
 	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 		s.leaveRecentInGroupA(engine.Snooze(time.Minute))

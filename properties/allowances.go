@@ -272,18 +272,18 @@ func (s *State) hasAskedForLoss(group string) bool {
 }
 
 // asksForLoss reports whether the ExpireUnfinished of one of its replicas still applies to a topic
-// of the group. It ends once that replica has left, one without the option has subscribed after it,
-// and a collector has had the time to remove the TTLs that it wrote.
+// of the group. It ends once that replica has left, one without the option has stored the group's
+// policy version, and a collector has had the time to remove the TTLs that the first one wrote.
 func (s *State) asksForLoss(group, topic string) bool {
 	return slices.ContainsFunc(s.Engines, func(e *Engine) bool {
 		if !e.consumesIn(group) || e.keepsUnfinished {
 			return false
 		}
 		left, hasLeft := s.leftAt(e)
-		return !hasLeft || !slices.ContainsFunc(s.Engines, func(next *Engine) bool {
+		subscription := s.SubscriptionOf(group, topic)
+		return !hasLeft || subscription == nil || !slices.ContainsFunc(s.enginesOfLife(subscription.versionBy), func(next *Engine) bool {
 			at, subscribed := next.subscribedAt[topic]
-			return next.Group == group && next.keepsUnfinished && subscribed && at > e.storedOptionsAt &&
-				s.collectorHadTime(e.Prefix, max(left, at))
+			return next.Group == group && next.keepsUnfinished && subscribed && s.collectorHadTime(e.Prefix, max(left, at))
 		})
 	})
 }

@@ -26,6 +26,7 @@ var (
 	causeClaimLost    = cause(idempotency.ErrLostClaim.Error())
 	causeEnginePanic  = cause(protocol.Panicked)
 	causeUnknown      = cause(store.ErrUnknownOutcome.Error())
+	causeKeyReused    = cause(engine.ErrKeyReused.Error())
 	causeUndiscovered = cause(protocol.Undiscovered)
 	causeTooMany      = cause(journal.TooMany)
 	causeTooFew       = cause(protocol.TooFew)

@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -62,6 +63,7 @@ type Subscription struct {
 	AtMostOnce   bool
 	Policy
 	version        int64         // of the policy
+	versionBy      Claimer       // who has stored that version, unless it is zero
 	keepsHistory   int64         // in milliseconds, as stored; not positive if for ever or unknown
 	former         Policy        // the previous policy
 	replaced       time.Duration // when the previous policy was replaced
@@ -343,7 +345,6 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 		for _, e := range s.enginesOf(event.Process) {
 			if e.Group == group {
 				e.storedOptions = true
-				e.storedOptionsAt = event.Time
 			}
 		}
 	}
@@ -362,11 +363,17 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 	extension, _ := document.Get(write.Document, "extendedRetries").(bson.D)
 	if extension != nil && integer(extension, "configVersion") == integer(write.Document, "configVersion") {
 		policy.MaxRetries = integer(extension, "maxRetries")
+		if now.Ordered { // the user has chosen no number
+			policy.MaxRetries = engine.NoRetryLimit
+		}
 		policy.MaxDelay = time.Duration(integer(extension, "maxRetryDelayMs")) * time.Millisecond
 	}
 	policy.MaxDelay = cmp.Or(policy.MaxDelay, max(time.Hour, policy.RetryDelay))
 	if policy != now.Policy {
 		now.former, now.replaced, now.Policy = now.Policy, event.Time, policy
+	}
+	if integer(write.Document, "configVersion") > now.version {
+		now.versionBy = s.Author(event)
 	}
 	now.version = integer(write.Document, "configVersion")
 	now.keepsHistory = cmp.Or(integer(write.Document, "historyRetentionMs"), integer(write.Document, "replicaRetentionMs"))

@@ -32,6 +32,8 @@ var notDrawn = map[string]string{
 	"engine.ConfigurationError.Unwrap":   "errors.Is calls it for each refusal",
 	"engine.IndexError.Error":            "it only formats its fields",
 	"engine.IndexError.Unwrap":           "it only returns its fields",
+	"engine.KeyReusedError.Error":        "it only formats its fields",
+	"engine.KeyReusedError.Unwrap":       "errors.Is calls it for each reused key",
 	"engine.UndiscoveredError.Error":     "it only formats its fields",
 	"operate.Client.Event":               "it reads one document by its ID; the console's tests look an event up",
 	"operate.Client.Event(eventID)":      "the same",

@@ -19,7 +19,7 @@ func TestGeneratedCallsKillMutantsThatNoOtherInvariantSees(t *testing.T) {
 	t.Parallel()
 	tried := 0
 	for _, m := range mutants.All {
-		if len(m.Workload.Calls) == 0 {
+		if len(m.Workload.Calls) == 0 || len(m.Source) > 0 { // a rewrite needs a program of its own
 			continue
 		}
 		tried++

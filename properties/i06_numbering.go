@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 )
 
@@ -204,6 +205,9 @@ func (s *State) backoffLeeway(earlier []*Attempt, retry *Attempt, process int) (
 	return leeway
 }
 
+// quickRetries is how many retries of a policy without a limit may wait less than a second.
+const quickRetries = 25
+
 // violation explains how the attempt breaks the policy, or returns "".
 func (p Policy) violation(earlier []*Attempt, now *Attempt, leeway time.Duration) string {
 	if now.Number > p.MaxRetries+1 {
@@ -215,6 +219,9 @@ func (p Policy) violation(earlier []*Attempt, now *Attempt, leeway time.Duration
 		return ""
 	}
 	wait, longest := p.backoff(n)
+	if p.MaxRetries == engine.NoRetryLimit && n > quickRetries {
+		wait, longest = max(wait, time.Second), max(longest, time.Second)
+	}
 	switch advised := earlier[n-1].advice; {
 	case advised.permanent:
 		return fmt.Sprintf("expected no retry of delivery %s after a permanent error; saw attempt %d",

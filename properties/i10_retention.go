@@ -111,7 +111,7 @@ func checkRetained(s *State, deletion *journal.Event) {
 const forever = time.Duration(math.MaxInt64 / 2)
 
 // wantedUntil returns the earliest and the latest end of an event's retention in a group, whose
-// replicas may differ.
+// replicas may differ. Under its first policy, the longest of those that have subscribed applies.
 func (s *State) wantedUntil(sub *Subscription, event *Event) (earliest, latest time.Duration) {
 	if sub.Topic != event.Topic || sub.gone {
 		return 0, 0
@@ -124,13 +124,17 @@ func (s *State) wantedUntil(sub *Subscription, event *Event) (earliest, latest t
 		published = max(published, event.notBefore)
 	}
 	earliest = forever
+	var agreed time.Duration
 	for _, e := range s.Engines {
 		if e.consumesIn(sub.Group) && e.Prefix != unknownPrefix {
 			end := published + cmp.Or(e.KeepsEvents, forever/2)
 			earliest, latest = min(earliest, end), max(latest, end+time.Second)
+			if at, ok := e.subscribedAt[sub.Topic]; ok && sub.version == 0 && sub.recreated.step == 0 && at < event.Stored {
+				agreed = max(agreed, end)
+			}
 		}
 	}
-	return min(earliest, latest), latest
+	return min(max(earliest, agreed), latest), latest
 }
 
 // checkKeptFor judges a later date for an event: half of its age more if it is held, and otherwise

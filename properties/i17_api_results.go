@@ -72,7 +72,13 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 		}
 	}
 	if write, ok := event.Data.(*journal.Write); ok && write.Point == string(protocol.SubscriptionStart) {
-		a.deployBegan[strings.TrimPrefix(write.Key, "start of ")] = a.calls[event.Task] // also if that call fails later
+		topic, began := strings.TrimPrefix(write.Key, "start of "), a.calls[event.Task] // also if that call fails later
+		for _, recent := range s.Subscriptions {
+			if recent.Topic == topic && recent.created > began-protocol.DeployWindow {
+				began = min(began, a.began[groupTopic{recent.Group, topic}]-idleClusterTime)
+			}
+		}
+		a.deployBegan[topic] = began
 	}
 	switch event.Kind {
 	case journal.Issued:
@@ -106,6 +112,7 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 		case serverCode(publication.Error) == store.CodeDuplicateKey:
 			s.Violate("expected Publish in %s to succeed, as its event is stored; saw %s",
 				name, publication.Error)
+		case causeKeyReused.in(publication.Error) && publication.Event != "": // the model in package calls knows the data
 		case causeClaimLost.in(publication.Error), causeTimeout.in(publication.Error), interruptedCaller(s, event):
 			// The caller's context was cancelled: by a guard, by its timeout, or by Close.
 		case publication.Error == "", publication.InTransaction, slices.Contains(a.closed, event.Process):
@@ -146,7 +153,8 @@ func (a *apiResultsChecker) checkRefusal(s *State, event *journal.Event) {
 	publication := event.Data.(*journal.Publication)
 	began, sent := a.publishing[event.Task]
 	delete(a.publishing, event.Task)
-	if !sent || event.Task == 0 || publication.Error == "" || publication.InTransaction || causeUnknown.in(publication.Error) {
+	isRefusal := publication.Error != "" && !causeUnknown.in(publication.Error) && !causeKeyReused.in(publication.Error)
+	if !sent || event.Task == 0 || publication.InTransaction || !isRefusal {
 		return
 	}
 	for _, stored := range s.Events {

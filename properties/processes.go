@@ -51,11 +51,10 @@ type Engine struct {
 	keepsUnfinished bool // it has not asked for ExpireUnfinished
 	closing         bool // the journal has its own Close
 	died            bool
-	// subscribedAt is when Subscribe last returned for each topic. storedOptionsAt is when the
-	// engine last wrote its options into a subscription, which it may do although Subscribe fails.
-	subscribedAt    map[string]time.Duration
-	storedOptions   bool
-	storedOptionsAt time.Duration
+	// subscribedAt is when Subscribe last returned for each topic. storedOptions says that the
+	// engine has written its options into a subscription, which it may do although Subscribe fails.
+	subscribedAt  map[string]time.Duration
+	storedOptions bool
 	// opened and until are when it was opened, and when it or its process first began to close.
 	// until is zero before that, and after a crash.
 	opened, until time.Duration
@@ -177,8 +176,8 @@ func (s *State) subscribed(event *journal.Event, subscription *journal.Subscript
 	}
 }
 
-// joinDeploy sets what a new group without an OffsetReset is owed: the same as the others that have
-// started within a deploy. At the very end of that time, it may be either.
+// joinDeploy sets what a new group without an OffsetReset is owed: the events since any group that
+// has started within a deploy before it. At the very end of that time, it may go either way.
 func (s *State) joinDeploy(sub *Subscription) {
 	const margin = time.Minute
 	sub.byDefault, sub.latest = true, false
@@ -193,8 +192,13 @@ func (s *State) joinDeploy(sub *Subscription) {
 		sub.sharesStart = sub.sharesStart || other.gone || sub.created-other.created < protocol.DeployWindow+margin+s.jump
 	}
 	for _, other := range s.Subscriptions {
-		isSibling := other.Topic == sub.Topic && other.byDefault && other.latest && !other.gone && s.jump == 0
-		if isSibling && s.Now-other.created < protocol.DeployWindow-margin && !other.sharesStart && !s.removedFrom(sub.Topic) {
+		if other.Topic != sub.Topic || other.gone || s.jump > 0 || s.Now-other.created >= protocol.DeployWindow-margin {
+			continue
+		}
+		if other.subscribedStep > 0 && other.recreated.step == 0 {
+			sub.owedFrom = min(sub.owedFrom, other.subscribedStep)
+		}
+		if other.byDefault && other.latest && !other.sharesStart && !s.removedFrom(sub.Topic) {
 			sub.owedFrom = min(sub.owedFrom, other.owedFrom)
 		}
 	}

@@ -32,10 +32,13 @@ func (r replica) topics() (topics []TopicLoad) {
 		if r.Partial && r.Replicas > 1 && len(r.Topics) > 1 && i == r.number%len(r.Topics) {
 			continue
 		}
+		if r.ExpiringReplica && r.number > 0 { // it has another policy than the first replica
+			topic.Options.Version++
+		}
 		if r.upgraded() {
-			topic.Options.Version = 1
+			topic.Options.Version++
 			if topic.Options.Delivery != engine.AtMostOnce {
-				topic.Options.MaxRetries = cmp.Or(topic.Options.MaxRetries+1, 3) // zero would be 13 hours of them
+				topic.Options.MaxRetries = cmp.Or(topic.Options.MaxRetries+1, 3) // zero would be the default
 			}
 			if topic.Options.RetryDelay > 0 {
 				topic.Options.RetryDelay += 50 * time.Millisecond
@@ -79,6 +82,9 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 	options := r.options(r.group)
 	if r.upgraded() && r.UpgradeRetention != 0 {
 		options.HistoryRetention = r.UpgradeRetention
+	}
+	if r.number > 0 {
+		options.EventRetention = cmp.Or(r.LongerRetention, options.EventRetention)
 	}
 	if r.Mixed && r.number%2 == 1 {
 		options.LockTimeout /= 3

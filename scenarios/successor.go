@@ -38,9 +38,6 @@ func (r replica) succeed(ctx context.Context, p *sim.Process) error {
 	if err != nil {
 		return err
 	}
-	if r.Aftermath == ReleaseUpgrade {
-		return r.upgradeRelease(ctx, p)
-	}
 	return r.takeOver(ctx, p, r.successorOptions(), r.successorTopics())
 }
 

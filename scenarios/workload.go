@@ -87,6 +87,8 @@ type Workload struct {
 	ClientTimeout time.Duration
 	// Mixed gives every second replica a third of the LockTimeout, as in the middle of a rollout.
 	Mixed bool
+	// LongerRetention is the EventRetention of every replica but the first, with the same Version.
+	LongerRetention time.Duration
 	// PulseLike makes the first replica of each group store deliveries as Pulse 4.4.3 does.
 	PulseLike bool
 	// Keyed gives each publication a key, which a restarted publisher uses again.

@@ -293,6 +293,9 @@ const OrderingKeyHeader = "workload-ordering-key"
 // Undiscovered marks the error with which the engine reports events that a group has missed.
 const Undiscovered = "may have expired before group"
 
+// KeyReused marks the error with which the engine refuses other data under a known key.
+const KeyReused = "key reused with other data"
+
 // Panicked marks the error with which the engine reports its own panic.
 const Panicked = "panic in the engine"
 

@@ -36,7 +36,7 @@ func (x *execution) record(o outcome) error {
 // fail records the failure, then creates the retry or ends the delivery.
 func (x *execution) fail(why lifecycle.Failure) error {
 	if why.Advice.Futile || (why.Code == lifecycle.CodeHandlerTimeout && x.topic.DefaultTimeout) {
-		why.Advice.Permanent = why.Advice.Permanent || x.hasRecurred(why)
+		why.Advice.Permanent = why.Advice.Permanent || (x.topic.Policy.MayGiveUp() && x.hasRecurred(why))
 	}
 	ended, err := x.complete(&why)
 	if err == nil {

@@ -70,13 +70,16 @@ func (c *Commands) ReleaseCollector(l CollectorLease) store.Command {
 
 func startID(topic string) bson.E { return is("_id", "start of "+topic) }
 
-// ProposeStart stores the current cluster time as the start of the topic's new groups. It fails
-// with a duplicate key if another group has stored one since the given time.
-func (c *Commands) ProposeStart(topic string, since bson.DateTime) store.Command {
+// ProposeStart stores the start of the topic's new groups, which for zero is the current cluster
+// time. It fails with a duplicate key if another group has stored one since the given time.
+func (c *Commands) ProposeStart(topic string, start bson.Timestamp, since bson.DateTime) store.Command {
+	update := bson.D{is("$currentDate", bson.D{stampField, is("createdAt", true)})}
+	if !start.IsZero() {
+		update = append(set(is("sequence", start)), is("$currentDate", bson.D{is("createdAt", true)}))
+	}
 	return store.Command{
 		Point: protocol.SubscriptionStart, Kind: store.Update, Collection: c.Coordination, Upsert: true,
-		Filter: bson.D{startID(topic), is("createdAt", bson.D{is("$lte", since)})},
-		Update: bson.D{is("$currentDate", bson.D{stampField, is("createdAt", true)})},
+		Filter: bson.D{startID(topic), is("createdAt", bson.D{is("$lte", since)})}, Update: update,
 	}
 }
 

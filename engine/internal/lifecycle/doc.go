@@ -60,12 +60,13 @@
 //	KeepFailedAttempts    the expiry read       a failure with a TTL: the collector finds it again
 //	KeepFailures          failed                nothing
 //
-// Subscriptions (subscriptions.go, cursors.go, replica.go, gaps.go):
+// Subscriptions (subscriptions.go, cursors.go, keeping.go, replica.go, gaps.go):
 //
 //	CreateSubscription    unique             no consumer: the next Subscribe adopts it
 //	RestoreSubscription   unique             nothing
 //	ReplacePolicy         the version read   a newer policy: the other replicas follow it
 //	ExtendPolicy          the version read   the same
+//	StoreKeeping          the options read   the same
 //	AcquireLease          expired            a lease without a holder: it expires
 //	RenewLease            token              a later expiry
 //	ReleaseLease          token              nothing
@@ -82,7 +83,6 @@
 //	Retire                the revision read   a paused group: the next Subscribe goes on
 //	DiscardCopies         not inherited since the same
 //	Inherit               unique, deadline    the same; reconciliation creates the attempts
-//	RecordPredecessors    the first stays     nothing
 //	RecordKeyGroup        the first stays     nothing
 //
 // Events (events.go):
@@ -93,6 +93,7 @@
 //	AwaitPublished        none            nothing
 //	AwaitAllPublished     none            nothing
 //	Restamp               stamp           an event that discovery finds by its new stamp
+//	RestampAll            stamp           the same
 //	Mark                  stamp           a marked event: every scan finds it
 //	RestampMarked         stamp, marked   a marked event
 //	Unmark                stamp, marked   an event with a confirmed stamp

@@ -120,7 +120,8 @@ type Subscription struct {
 
 // DecodeSubscription decodes a document of the subscriptions collection.
 func DecodeSubscription(stored bson.D) Subscription {
-	s := Subscription{Policy: decodePolicy(stored), Replica: decodeReplicaOptions(stored)}
+	s := Subscription{Policy: decodePolicy(stored)}
+	s.Replica = decodeReplicaOptions(stored, s.Policy)
 	s.Audited, s.AuditedFrom = decodeAudit(stored, s.Policy.Version)
 	for _, field := range stored {
 		switch field.Key {

@@ -48,13 +48,10 @@ func (e NewEvent) upsert() store.Statement {
 	if e.Encoding != "" {
 		fields = append(fields, is("encoding", e.Encoding))
 	}
-	if e.Registry != nil && *e.Registry {
-		fields = append(fields, is("registry", true))
-	} else if e.Registry != nil {
-		fields = append(fields, is("codecs", bson.A{})) // which release 0.5 understands too
+	if e.Registry != nil {
+		fields = append(fields, is("registry", *e.Registry))
 	}
-	// Without the field, codecs: [] would say of relayed values too that no codec has written them.
-	if len(e.Uncoded) > 0 || e.Registry != nil && !*e.Registry {
+	if len(e.Uncoded) > 0 {
 		fields = append(fields, is("uncoded", array(e.Uncoded)))
 	}
 	if len(e.Headers) > 0 {
@@ -142,6 +139,17 @@ func (c *Commands) Restamp(id string, stamp bson.Timestamp) store.Command {
 	return store.Command{
 		Point: protocol.EventRestamp, Kind: store.FindAndModify, Collection: c.Events,
 		Filter: bson.D{is("_id", id), is("sequence", stamp)}, Update: restamp(stamp), Projection: onlyStamp,
+	}
+}
+
+// RestampAll is Restamp for several events. The reply has no stamps.
+func (c *Commands) RestampAll(events []Event) store.Command {
+	statements := Map(events, func(event Event) store.Statement {
+		one := c.Restamp(event.ID, event.Sequence)
+		return store.Statement{Filter: one.Filter, Update: one.Update}
+	})
+	return store.Command{
+		Point: protocol.EventRestamp, Kind: store.Update, Collection: c.Events, Statements: statements, Unordered: true, Hint: indexID,
 	}
 }
 

@@ -60,6 +60,7 @@ func TestUpdatesOfEvents(t *testing.T) {
 		{name: "postpone", command: keep(now + 1000), target: stamped.with(doc{"keptUntil": now}),
 			changes: doc{"keptUntil": now + 1000}, misses: []doc{{"_id": "other"}, {"keptUntil": now + 1001}, {"keptUntil": nil}}},
 		{name: "restamp", command: commands.Restamp("e", stamp(5)), target: stamped, changes: restamped, misses: changed},
+		{name: "restamp all", command: commands.RestampAll([]Event{event}), target: stamped, changes: restamped, misses: changed},
 		{name: "restamp again", command: commands.Restamp("e", stamp(5)), target: stamped.with(doc{"firstSequence": stamp(4)}),
 			changes: doc{"sequence": serverStamp}},
 		{name: "mark", command: commands.Mark(event), target: stamped, changes: doc{"unsettled": true}, misses: changed},
@@ -87,7 +88,8 @@ func TestQueriesOfEvents(t *testing.T) {
 		{"second", Position{Sequence: stamp(7)}, true}, {"topic", from, true}, {"third", Position{Sequence: stamp(8)}, true},
 	}}
 	checkQueries(t, []query{
-		{name: "existing", command: commands.ExistingEvents(ids), base: stamped, hits: []doc{{}}, misses: otherID, fields: []string{"_id"}},
+		{name: "data", command: commands.PublishedData(ids, bson.Timestamp{}), base: stamped, hits: []doc{{}}, misses: otherID,
+			fields: []string{"_id", "data"}},
 		{name: "stamps", command: commands.StampsInOrder(ids, bson.Timestamp{}), base: stamped, hits: []doc{at("f", 4), {}}, fields: positions},
 		{name: "by ID", command: commands.EventsByID(false, ids), base: stamped, hits: []doc{at("f", 4), {}}, misses: otherID, fields: metadata},
 		{name: "scan", command: commands.ScanEvents(scan), base: stamped, hits: found, beyond: []doc{at("b", 6)},

@@ -14,7 +14,7 @@ import (
 // Review is the collector's decision about a page of one topic's due events.
 type Review struct {
 	Finished []Event // to be deleted
-	Held     []Event // by a delivery of their own; to be reviewed again later
+	Held     []Event // by a delivery of their own, or for a first group; to be reviewed again later
 	// Stopped says that the review has ended at an event whose successors must stay too. They are
 	// neither read nor rewritten, so a group that is away costs one read.
 	Stopped bool
@@ -33,19 +33,19 @@ func ReviewEvents(events []Event, groups []Subscription, removed bson.Timestamp,
 	deliveries := deliveriesByEvent(found)
 	r := Review{Missed: map[string][]Event{}}
 	for _, event := range events {
-		isWanted := slices.ContainsFunc(groups, func(s Subscription) bool { return s.wants(event, now) })
-		awaitsGroup := len(groups) == 0 && !event.MayExpire && !event.PublishedBy(removed)
-		if isWanted || awaitsGroup {
+		if slices.ContainsFunc(groups, func(s Subscription) bool { return s.wants(event, now) }) {
 			r.Stopped = true
 			return r
 		}
+		// It says nothing about the later events, whose publishers may let them go.
+		awaitsGroup := len(groups) == 0 && !event.MayExpire && !event.PublishedBy(removed)
 		h := holdsOf(event, groups, deliveries[event.ID])
 		r.Holders = append(r.Holders, h.groups...)
 		switch {
 		case h.alsoLater:
 			r.Stopped = true
 			return r
-		case len(h.groups) > 0:
+		case len(h.groups) > 0, awaitsGroup:
 			r.Held = append(r.Held, event)
 		default:
 			r.Finished = append(r.Finished, event)

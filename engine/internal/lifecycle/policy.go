@@ -43,6 +43,7 @@ type Policy struct {
 	MaxDelay    int64   // milliseconds; zero for the default
 	Retention   int64   // of history: milliseconds, KeepForever, or zero in a legacy Pulse policy
 	Extension   Extension
+	Keeping     Keeping // zero if no replica of this version has stored it
 }
 
 // Extension is the default number of retries and their cap, which replace MaxRetries and MaxDelay.
@@ -61,14 +62,27 @@ func (p Policy) extension() bson.E {
 // DefaultMaxDelay caps the backoff, unless the first delay is longer.
 const DefaultMaxDelay = time.Hour
 
-// InForce returns the policy with its extension and the default cap applied.
+// NoRetryLimit is the MaxRetries of a policy whose retries do not run out.
+const NoRetryLimit = math.MaxInt32
+
+// DefaultRetries take about 13 hours, which outlasts an outage of a handler's dependency.
+const DefaultRetries = 25
+
+// InForce returns the policy with its extension and the default cap applied. An ordered group that
+// has chosen no number has no limit, since its later events would overtake a final failure.
 func (p Policy) InForce() Policy {
 	if p.Extension != (Extension{}) {
 		p.MaxRetries, p.MaxDelay = p.Extension.MaxRetries, p.Extension.MaxDelay
+		if p.Ordered {
+			p.MaxRetries = NoRetryLimit
+		}
 	}
 	p.MaxDelay = cmp.Or(p.MaxDelay, max(DefaultMaxDelay.Milliseconds(), p.RetryDelay))
 	return p.Unextended()
 }
+
+// MayGiveUp reports whether a delivery can fail although its handler has not asked for that.
+func (p Policy) MayGiveUp() bool { return p.InForce().MaxRetries != NoRetryLimit }
 
 // Unextended returns the policy as a replica that does not know the extension reads it.
 func (p Policy) Unextended() Policy {
@@ -96,6 +110,10 @@ func decodePolicy(subscription bson.D) Policy {
 		if number("configVersion") == p.Version {
 			p.Extension = Extension{number("maxRetries"), number("maxRetryDelayMs")}
 		}
+	}
+	keeping, _ := document.Get(subscription, keepingField).(bson.D)
+	if document.Integer(document.Get(keeping, "configVersion")) == p.Version {
+		p.Keeping = decodeKeeping(keeping)
 	}
 	return p
 }
@@ -128,7 +146,7 @@ func (p Policy) versionedFields() bson.D {
 	if p.Extension != (Extension{}) {
 		fields = append(fields, p.extension())
 	}
-	return fields
+	return append(fields, p.keepingFields()...)
 }
 
 // Compatible reports whether replicas with the two policies can run side by side.
@@ -137,7 +155,12 @@ func (p Policy) Compatible(other Policy) bool {
 }
 
 // Matches reports whether the stored policy p equals the wanted one, as far as p is specified.
+// The retentions of their Keeping may differ, since the longer ones apply.
 func (p Policy) Matches(wanted Policy) bool {
+	if p.Keeping != (Keeping{}) && p.Keeping.ExpireUnfinished != wanted.Keeping.ExpireUnfinished {
+		return false
+	}
+	wanted.Keeping = p.Keeping
 	if p.Retention == 0 {
 		wanted.Retention = 0
 	}
@@ -146,15 +169,22 @@ func (p Policy) Matches(wanted Policy) bool {
 
 func (p Policy) String() string {
 	p = p.InForce()
-	text := fmt.Sprintf("ordered: %v, offsetReset: %s, delivery: %s, maxRetries: %d, retryDelayMs: %d, "+
+	retries := "no limit"
+	if p.MayGiveUp() {
+		retries = fmt.Sprint(p.MaxRetries)
+	}
+	text := fmt.Sprintf("ordered: %v, offsetReset: %s, delivery: %s, maxRetries: %s, retryDelayMs: %d, "+
 		"retryBackoffMultiplier: %v, maxRetryDelayMs: %d",
-		p.Ordered, p.OffsetReset, p.storedDelivery(), p.MaxRetries, p.RetryDelay, p.Multiplier, p.MaxDelay)
+		p.Ordered, p.OffsetReset, p.storedDelivery(), retries, p.RetryDelay, p.Multiplier, p.MaxDelay)
 	switch p.Retention {
 	case 0:
 	case KeepForever:
 		text += ", historyRetentionMs: kept for ever"
 	default:
 		text += fmt.Sprintf(", historyRetentionMs: %d", p.Retention)
+	}
+	if p.Keeping.ExpireUnfinished {
+		text += ", expireUnfinished: true"
 	}
 	return text + fmt.Sprintf(", configVersion: %d", p.Version)
 }
@@ -170,6 +200,8 @@ func (p Policy) RetryAfter(failed Attempt) (delay time.Duration, retry bool) {
 		return 0, false
 	case advice.HasDelay:
 		return advice.Delay, true
+	case !p.MayGiveUp() && failed.Number > DefaultRetries: // retries without an end must not spin
+		return max(p.backoff(failed), time.Second), true
 	}
 	return p.backoff(failed), true
 }

@@ -62,15 +62,6 @@ func predecessorsField(all []Predecessor) bson.D {
 	})))}
 }
 
-// RecordPredecessors gives a subscription predecessors unless it has some, and returns it.
-func (c *Commands) RecordPredecessors(subscription string, all []Predecessor) store.Command {
-	return store.Command{
-		Point: protocol.SubscriptionReplace, Kind: store.FindAndModify, Collection: c.Subscriptions,
-		Filter:   bson.D{is("_id", subscription)},
-		Pipeline: setStage(is(PredecessorsField, ifNull(PredecessorsField, literal(predecessorsField(all)[0].Value)))),
-	}
-}
-
 // RecordRemoval tells the groups that have replaced one that it is being removed.
 func RecordRemoval(subscriptions, group, topic string) store.Command {
 	entry := bson.D{is("consumerGroup", group), is("removedAt", absent)}

@@ -10,28 +10,20 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// ReplicaOptions are the options of the group's replica that has subscribed last. They are stored
-// for other processes, such as the collector. Unlike the policy, replicas need not agree on them.
-// Durations are in milliseconds, and zero if no replica has stored them.
+// ReplicaOptions are what a group's replicas store for other processes, such as the collector.
 type ReplicaOptions struct {
-	EventRetention   int64 // or KeepForever
-	HistoryRetention int64 // or KeepForever; it applies if the policy has none, as one of Pulse
-	Timeout          int64 // of a handler; negative for none
-	ExpireUnfinished bool
+	Keeping
+	// Timeout is that of a handler in the replica that has subscribed last: in milliseconds,
+	// negative for none, and zero if no replica has stored it.
+	Timeout int64
 }
 
-func (o ReplicaOptions) fields() bson.D {
-	return bson.D{
-		is("eventRetentionMs", o.EventRetention), is("replicaRetentionMs", o.HistoryRetention),
-		is("timeoutMs", o.Timeout), is("expireUnfinished", o.ExpireUnfinished),
-	}
-}
+func (o ReplicaOptions) timeoutField() bson.E { return is("timeoutMs", o.Timeout) }
 
-func decodeReplicaOptions(subscription bson.D) ReplicaOptions {
-	integer := func(key string) int64 { return document.Integer(document.Get(subscription, key)) }
+func decodeReplicaOptions(subscription bson.D, policy Policy) ReplicaOptions {
 	return ReplicaOptions{
-		EventRetention: integer("eventRetentionMs"), HistoryRetention: integer("replicaRetentionMs"),
-		Timeout: integer("timeoutMs"), ExpireUnfinished: document.Get(subscription, "expireUnfinished") == true,
+		Keeping: decodeKeeping(subscription).AtLeast(policy.Keeping),
+		Timeout: document.Integer(document.Get(subscription, "timeoutMs")),
 	}
 }
 
@@ -39,12 +31,12 @@ func decodeReplicaOptions(subscription bson.D) ReplicaOptions {
 // must give each of them time to see the pause.
 const PollIntervalField = "pollIntervalMs"
 
-// RecordReplica raises the subscription's poll interval, stores the replica's options, and returns
+// RecordReplica raises the subscription's poll interval, stores the replica's timeout, and returns
 // the subscription.
 func (c *Commands) RecordReplica(subscription string, interval time.Duration, options ReplicaOptions) store.Command {
 	return store.Command{
 		Point: protocol.SubscriptionReplace, Kind: store.FindAndModify, Collection: c.Subscriptions,
 		Filter:   bson.D{is("_id", subscription)},
-		Pipeline: setStage(append(options.fields(), extended(PollIntervalField, interval.Milliseconds()))...),
+		Pipeline: setStage(options.timeoutField(), extended(PollIntervalField, interval.Milliseconds())),
 	}
 }

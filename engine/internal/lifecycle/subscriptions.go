@@ -36,7 +36,7 @@ func (c *Commands) insertSubscription(topic string, s Subscription, now bson.Dat
 		skippedField(s.Skipped),
 		s.DueDates.field(),
 		predecessorsField(s.Predecessors),
-		s.Replica.fields(),
+		bson.D{s.Replica.timeoutField()},
 	)
 	if s.PollInterval > 0 {
 		fields = append(fields, is(PollIntervalField, s.PollInterval.Milliseconds()))

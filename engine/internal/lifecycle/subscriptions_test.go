@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 var (
@@ -31,15 +32,14 @@ var (
 func TestNewSubscriptions(t *testing.T) {
 	db := newDatabase(t)
 	db.run(commands.CreateSubscription("topic", Subscription{ID: "s", Policy: policy}, now-9))
-	db.holds(commands.Subscriptions, subscribed.with(doc{
-		"eventRetentionMs": int64(0), "replicaRetentionMs": int64(0), "timeoutMs": int64(0), "expireUnfinished": false,
-	}))
+	db.holds(commands.Subscriptions, subscribed.with(doc{"timeoutMs": int64(0)}))
 
 	restored := progress
 	restored.Group, restored.Topic = "group", "topic"
 	restored.Policy.MaxDelay = 1
 	restored.CreatedAt = now
-	restored.Replica = ReplicaOptions{EventRetention: 1, HistoryRetention: 2, Timeout: 3, ExpireUnfinished: true}
+	restored.Policy.Keeping = Keeping{EventRetention: 1, HistoryRetention: 2, ExpireUnfinished: true}
+	restored.Replica = ReplicaOptions{Keeping: restored.Policy.Keeping, Timeout: 3}
 	created := restored
 	created.Moved = discovery.Moved{}
 	for _, c := range []struct {
@@ -62,7 +62,15 @@ func TestUpdatesOfSubscriptions(t *testing.T) {
 	notOurs := []doc{otherID, {"discoveryLockToken": "other"}}
 	gap := bson.D{is("from", now-9), is("until", now)}
 	unreported := Subscription{ID: "s", Gap: Gap{From: now - 9, Until: now}}
+	brief, longer := progress, policy
+	brief.Policy.Keeping, longer.Keeping = Keeping{EventRetention: 1, HistoryRetention: 2}, Keeping{EventRetention: 3, HistoryRetention: 2}
+	keeping := func(p Policy) doc { return doc{keepingField: document.Get(p.keepingFields(), keepingField)} }
+	kept := keeping(longer).with(doc{"eventRetentionMs": int64(3), "replicaRetentionMs": int64(2), "expireUnfinished": false, "updatedAt": now})
 	checkUpdates(t, []update{
+		{name: "first keeping", command: commands.StoreKeeping(progress, longer), target: subscribed, changes: kept,
+			misses: []doc{otherID, {"configVersion": int64(3)}, keeping(brief.Policy)}},
+		{name: "longer keeping", command: commands.StoreKeeping(brief, longer), target: subscribed.with(keeping(brief.Policy)), changes: kept,
+			misses: []doc{otherID, {"configVersion": int64(3)}, keeping(longer)}},
 		{name: "policy", command: commands.ReplacePolicy(progress, newer), target: subscribed, changes: replaced,
 			misses: []doc{otherID, {"configVersion": int64(3)}, {"configVersion": nil}}},
 		{name: "policy of Pulse", command: commands.ReplacePolicy(Subscription{ID: "s"}, newer), target: subscribed.with(doc{"configVersion": nil}),

@@ -11,7 +11,6 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
@@ -21,24 +20,38 @@ const (
 	maxBatchBytes  = 16 << 20
 )
 
-// PublishAll stores events in batches. After an error it returns the IDs of the stored batches.
-func (p *Publisher) PublishAll(ctx context.Context, topic string, messages []Message) (ids []string, err error) {
+// Result is what PublishAll has done with the leading messages.
+type Result struct {
+	IDs []string
+	// Reused has the indexes of the messages that were not stored, because their key's event has
+	// other data.
+	Reused []int
+}
+
+// PublishAll stores events in batches. After an error it returns the result of the stored batches.
+func (p *Publisher) PublishAll(ctx context.Context, topic string, messages []Message) (result Result, err error) {
 	if p.isClosedFor(ctx) {
-		return nil, process.ErrClosed
+		return result, process.ErrClosed
 	}
 	for len(messages) > 0 {
 		count := p.Sizes.Of(sizes.PublishBatch, batchLength(messages))
-		p.Sizes.CrossedIf(sizes.PublishBatch, len(ids) > 0)
-		stored, err := p.publishBatch(ctx, topic, messages[:count])
-		if err != nil && len(ids) > 0 {
-			return ids, afterStoring(err)
+		p.Sizes.CrossedIf(sizes.PublishBatch, len(result.IDs) > 0)
+		ids, known, err := p.publishBatch(ctx, topic, messages[:count])
+		if err != nil && len(result.IDs) > 0 {
+			return result, afterStoring(err)
 		}
 		if err != nil {
-			return nil, err
+			return result, err
 		}
-		ids, messages = append(ids, stored...), messages[count:]
+		for i, id := range ids {
+			if known.conflicts(id, messages[i]) {
+				result.Reused = append(result.Reused, len(result.IDs))
+			}
+			result.IDs = append(result.IDs, id)
+		}
+		messages = messages[count:]
 	}
-	return ids, nil
+	return result, nil
 }
 
 // batchLength is how many of the messages fit into one command: at least the first.
@@ -55,9 +68,9 @@ func batchLength(messages []Message) (count int) {
 // publishBatch stores one batch. Keyed events are marked, like those of transactions: a publisher
 // that finds its event already stored cannot know whether the stamp became visible in time, and a
 // new stamp could deliver an old event again.
-func (p *Publisher) publishBatch(ctx context.Context, topic string, messages []Message) (ids []string, err error) {
+func (p *Publisher) publishBatch(ctx context.Context, topic string, messages []Message) (ids []string, known knownKeys, err error) {
 	var events []lifecycle.NewEvent
-	var unkeyed []string
+	var keyed, unkeyed []string
 	inTransaction, keys := p.InTransaction(ctx), map[string]bool{}
 	for _, message := range messages {
 		event := p.newEvent(topic, message)
@@ -69,24 +82,34 @@ func (p *Publisher) publishBatch(ctx context.Context, topic string, messages []M
 			continue
 		default:
 			keys[message.Key] = true
+			keyed = append(keyed, event.ID)
 		}
 		event.Marked = inTransaction || message.Key != ""
 		events = append(events, event)
 	}
 	if inTransaction {
-		return ids, p.storeInTransaction(ctx, events, len(keys) > 0)
+		known, err = p.storeInTransaction(ctx, events, keyed)
+		return ids, known, err
 	}
 	sent := p.Now()
-	visible, err := p.storeBatch(ctx, events)
+	visible, someExisted, err := p.storeBatch(ctx, events)
 	// If the reply came quickly, no stamp can be late. Stamps have a resolution of one second.
 	if write := p.write(sent, visible); err == nil && len(unkeyed) > 0 && write.Took >= (discovery.Window-1)*time.Second {
 		err = afterStoring(p.restampLate(ctx, unkeyed, write))
 	}
+	known = knownKeys{}
+	if err == nil && someExisted {
+		known, err = p.readKeys(ctx, keyed, visible)
+		if err == nil && len(known) < len(keyed) {
+			err = errDeleted
+		}
+		err = afterStoring(err)
+	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	p.published(ctx, topic, ids...)
-	return ids, nil
+	return ids, known, nil
 }
 
 func idsOf(events []lifecycle.NewEvent) []string {
@@ -94,32 +117,26 @@ func idsOf(events []lifecycle.NewEvent) []string {
 }
 
 // storeBatch is storeOne for a batch. It returns a cluster time at which all events were visible.
-func (p *Publisher) storeBatch(ctx context.Context, events []lifecycle.NewEvent) (visible bson.Timestamp, err error) {
+func (p *Publisher) storeBatch(ctx context.Context, events []lifecycle.NewEvent) (visible bson.Timestamp, someExisted bool, err error) {
 	reply, duplicate := p.send(ctx, p.Commands.PublishAll(events))
 	if !store.IsDuplicateKey(duplicate) {
-		return reply.Time, duplicate
+		return reply.Time, false, duplicate
 	}
 	reply, err = p.Run(ctx, p.Commands.AwaitAllPublished(idsOf(events)))
 	if err == nil && int(reply.Matched) < len(events) {
-		return reply.Time, explainMissing(duplicate)
+		return reply.Time, true, explainMissing(duplicate)
 	}
-	return reply.Time, afterStoring(err)
+	return reply.Time, true, afterStoring(err)
 }
 
 // storeInTransaction leaves out keyed events that exist: a duplicate key would abort the caller's
 // transaction. A concurrent publication is a write conflict, which the caller retries.
-func (p *Publisher) storeInTransaction(ctx context.Context, events []lifecycle.NewEvent, keyed bool) error {
-	if keyed {
-		reply, err := p.Run(ctx, p.Commands.ExistingEvents(idsOf(events)))
-		stored := map[string]bool{}
-		for _, event := range reply.Documents {
-			stored[document.Text(event, "_id")] = true
-		}
-		events = slices.DeleteFunc(events, func(event lifecycle.NewEvent) bool { return stored[event.ID] })
-		if err != nil || len(events) == 0 {
-			return err
-		}
+func (p *Publisher) storeInTransaction(ctx context.Context, events []lifecycle.NewEvent, keyed []string) (knownKeys, error) {
+	known, err := p.readKeys(ctx, keyed, bson.Timestamp{})
+	events = slices.DeleteFunc(events, func(event lifecycle.NewEvent) bool { return known.has(event.ID) })
+	if err != nil || len(events) == 0 {
+		return known, err
 	}
-	_, err := p.Run(ctx, p.Commands.PublishAll(events))
-	return err
+	_, err = p.Run(ctx, p.Commands.PublishAll(events))
+	return known, err
 }

@@ -36,17 +36,12 @@ type Message struct {
 	OrderingKey string
 	Delay       time.Duration
 	Size        int // of data, headers and topic, in bytes
+	// Repeats reports whether the data of an event with the same Key is that of this message.
+	Repeats func(data any, format payload.Format) bool
 }
 
-// Publish stores one event, and returns its ID.
+// Publish stores one event that has no key, and returns its ID.
 func (p *Publisher) Publish(ctx context.Context, topic string, message Message) (string, error) {
-	if message.Key != "" {
-		ids, err := p.PublishAll(ctx, topic, []Message{message})
-		if err != nil {
-			return "", err
-		}
-		return ids[0], nil
-	}
 	if p.isClosedFor(ctx) {
 		return "", process.ErrClosed
 	}
@@ -87,8 +82,7 @@ func (p *Publisher) newEvent(topic string, message Message) lifecycle.NewEvent {
 	return event
 }
 
-// eventID returns a new ID, or the UUIDv8 of a key, so that the _id index deduplicates. A unique
-// index on the key is not an option: earlier releases refuse to open if one exists.
+// eventID returns a new ID, or the UUIDv8 of a key, so that the _id index deduplicates.
 //
 // The first byte is zero because reconciliation scans event IDs only up to the current UUIDv7. This
 // is a stored format: it must not change.

@@ -3,6 +3,7 @@ package publisher
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -37,18 +38,36 @@ func (p *Publisher) restamp(ctx context.Context, id string, stamp bson.Timestamp
 	}
 }
 
-// restampLate restamps the late events of a batch, which puts them behind the others.
+// restampLate restamps the late events of a batch, which puts them behind the others. A command
+// that is late itself is repeated in halves, so that a slow server still gets through the batch.
 func (p *Publisher) restampLate(ctx context.Context, ids []string, write discovery.Write) error {
-	events, err := p.readStamps(ctx, ids, write.Visible)
-	for _, event := range events {
-		if !write.IsLate(event.Sequence) {
-			break
+	late, err := p.readLate(ctx, ids, write)
+	for size := len(late); len(late) > 0 && err == nil; {
+		part := late[:min(size, len(late))]
+		var again []lifecycle.Event
+		again, err = p.restampAll(ctx, part)
+		if len(again) > 0 {
+			size = (size + 1) / 2
 		}
-		if err := p.restamp(ctx, event.ID, event.Sequence); err != nil {
-			return err
-		}
+		late = append(again, late[len(part):]...)
 	}
 	return err
+}
+
+// restampAll restamps events with one command, and returns those whose new stamps are late too.
+func (p *Publisher) restampAll(ctx context.Context, events []lifecycle.Event) ([]lifecycle.Event, error) {
+	sent := p.Now()
+	reply, err := p.Run(ctx, p.Commands.RestampAll(events))
+	if err != nil {
+		return nil, err
+	}
+	return p.readLate(ctx, lifecycle.EventIDs(events), p.write(sent, reply.Time))
+}
+
+// readLate returns the events whose stamps the write has made visible late, oldest first.
+func (p *Publisher) readLate(ctx context.Context, ids []string, write discovery.Write) ([]lifecycle.Event, error) {
+	events, err := p.readStamps(ctx, ids, write.Visible)
+	return slices.DeleteFunc(events, func(event lifecycle.Event) bool { return !write.IsLate(event.Sequence) }), err
 }
 
 // errDeleted is for an event that may have become visible behind a group's cursor, and so have been

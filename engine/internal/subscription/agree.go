@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -34,24 +35,48 @@ func (r *Registry) agree(ctx context.Context, topic string, request Request) (st
 			return stored, err
 		case !stored.Policy.Compatible(wanted):
 			return stored, refuse("the order and delivery can only change with another consumer group: see SubscribeOptions.Replaces")
-		case wanted.Version < stored.Policy.Version, stored.Policy.Matches(wanted):
+		case wanted.Version < stored.Policy.Version:
 			return stored, nil
+		case stored.Policy.Matches(wanted), stored.Policy.Matches(request.Truncated):
+			write, next = r.Commands.StoreKeeping, stored.Policy
+			next.Keeping = wanted.Keeping.AtLeast(stored.Policy.Keeping)
+			if next.Keeping == stored.Policy.Keeping && next.Keeping == stored.Replica.Keeping {
+				r.warnOfOptionsNotInForce(topic, stored.Policy, wanted)
+				return stored, nil
+			}
 		case stored.Policy.Matches(wanted.Unextended()) && stored.Policy.Extension == (lifecycle.Extension{}):
 			write, next = r.Commands.ExtendPolicy, stored.Policy
 			next.Extension = wanted.Extension
-		case stored.Policy.Matches(request.Truncated):
-			r.warnOfTruncatedDelay(topic)
-			return stored, nil
 		case wanted.Version == stored.Policy.Version:
 			return stored, refuse("to replace that, use a higher SubscribeOptions.Version")
 		}
-		if reply, err := r.Run(ctx, write(stored, next)); err != nil || reply.Matched > 0 {
+		reply, err := r.Run(ctx, write(stored, next))
+		if err != nil {
+			return stored, err
+		}
+		if reply.Matched == 0 {
+			continue
+		}
+		r.OnNewOptions()
+		if next.Version > stored.Policy.Version {
 			stored.Policy = next
 			stored.Audited = lifecycle.Position{}
-			return stored, err
+			return stored, nil
 		}
 	}
 	return stored, fmt.Errorf("fencepost: the policy of group %s for topic %s keeps changing concurrently", r.Group, topic)
+}
+
+// warnOfOptionsNotInForce names the options that a replica of the stored version may differ in.
+func (r *Registry) warnOfOptionsNotInForce(topic string, stored, wanted lifecycle.Policy) {
+	if stored.Keeping != wanted.Keeping {
+		r.Log(slog.LevelWarn, "fencepost: the group keeps the longer retention of another replica; "+
+			"raise SubscribeOptions.Version to shorten it", slog.String("topic", topic))
+	}
+	if stored.RetryDelay != wanted.RetryDelay {
+		r.Log(slog.LevelWarn, "fencepost: the group retries without a delay, since an earlier release has rounded "+
+			"RetryDelay down to zero; raise SubscribeOptions.Version to round it up", slog.String("topic", topic))
+	}
 }
 
 // findOrCreate relies on the unique index to make racing replicas agree on one subscription.
@@ -61,7 +86,7 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, request Reque
 	if stored, err := r.FindOne(ctx, find); stored != nil || err != nil {
 		own := lifecycle.DecodeSubscription(stored)
 		if err == nil && replaces != "" {
-			err = r.checkReplaced(ctx, topic, replaces, &own)
+			err = r.checkReplaced(ctx, topic, replaces, own)
 		}
 		return own, err
 	}
@@ -94,11 +119,11 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, request Reque
 	return lifecycle.DecodeSubscription(stored), err
 }
 
-// recordReplica tells a later takeover how long this process may take to see its pause, and the
-// collector what it wants kept. The write also shows a pause that came after the subscription was
-// read.
+// recordReplica tells a later takeover how long this process may take to see its pause, and
+// Health how long its handlers may run. The write also shows a pause that came after the
+// subscription was read.
 func (r *Registry) recordReplica(ctx context.Context, stored *lifecycle.Subscription, options lifecycle.ReplicaOptions) error {
-	if stored.Replica == options && stored.PollInterval >= r.PollInterval.Truncate(time.Millisecond) {
+	if stored.Replica.Timeout == options.Timeout && stored.PollInterval >= r.PollInterval.Truncate(time.Millisecond) {
 		return nil
 	}
 	// Replicas that record nothing are assumed to have the default.
@@ -106,7 +131,6 @@ func (r *Registry) recordReplica(ctx context.Context, stored *lifecycle.Subscrip
 	reply, err := r.Run(ctx, r.Commands.RecordReplica(stored.ID, interval, options))
 	if reply.Document != nil {
 		stored.Paused = lifecycle.DecodeSubscription(reply.Document).Paused
-		r.OnNewOptions()
 	}
 	return err
 }

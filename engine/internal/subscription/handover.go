@@ -180,7 +180,7 @@ func (h *handover) eachPendingPage(ctx context.Context, of *lifecycle.Commands, 
 
 // checkReplaced is for a group that is subscribed already, and so takes nothing over. After a
 // rollback the old group runs again, and a second deploy would silently double every event.
-func (r *Registry) checkReplaced(ctx context.Context, topic, group string, own *lifecycle.Subscription) error {
+func (r *Registry) checkReplaced(ctx context.Context, topic, group string, own lifecycle.Subscription) error {
 	find := r.Commands.OfGroup(group).FindSubscription(topic)
 	find.Point = protocol.SubscriptionHandover
 	found, err := r.FindOne(ctx, find)
@@ -193,8 +193,6 @@ func (r *Registry) checkReplaced(ctx context.Context, topic, group string, own *
 		r.Log(slog.LevelWarn, "fencepost: Replaces has no effect, since this group is subscribed already, and the old "+
 			"group is not paused: both get every event; to take over again, stop and remove this group first",
 			slog.String("topic", topic), slog.String("replaces", group))
-	case old.Successor.Group == r.Group && own.Predecessors == nil:
-		return r.recordOlderTakeover(ctx, own, old.Lineage(group))
 	}
 	return err
 }

@@ -67,10 +67,17 @@ func (r *Registry) start(ctx context.Context, topic string, byDefault bool, crea
 //
 //   - If the topic has no older group, they get the events that no removed group has had.
 //   - Otherwise they get the events from the first one's start on.
+//
+// In both cases it is no later than the start of any group within the last DeployWindow, since
+// that group may have joined the previous deploy just before its end.
 func (r *Registry) defaultStart(ctx context.Context, topic string) (now bson.Timestamp, upTo lifecycle.Position, err error) {
 	reply, err := r.Run(ctx, r.Commands.GroupsOf([]string{topic}, r.ClusterTime))
 	groups, removed := lifecycle.DecodeGroups(reply.Documents)
 	deployed := bson.NewDateTimeFromTime(r.ServerNow().Add(-protocol.DeployWindow))
+	recent := firstStartSince(groups, deployed)
+	if !recent.IsZero() && recent.Before(removed) {
+		removed = recent
+	}
 	if !removed.IsZero() {
 		upTo = lifecycle.Position{Sequence: removed, CreatedAt: bson.DateTime(removed.T) * 1000}
 	}
@@ -80,7 +87,7 @@ func (r *Registry) defaultStart(ctx context.Context, topic string) (now bson.Tim
 	if _, err := r.confirmStamps(ctx, topic); err != nil {
 		return now, upTo, err
 	}
-	reply, err = r.Run(ctx, r.Commands.ProposeStart(topic, deployed))
+	reply, err = r.Run(ctx, r.Commands.ProposeStart(topic, recent, deployed))
 	if err != nil && !store.IsDuplicateKey(err) {
 		return now, upTo, err
 	}
@@ -90,8 +97,22 @@ func (r *Registry) defaultStart(ctx context.Context, topic string) (now bson.Tim
 	}
 	if agreed := lifecycle.DecodeEvent(reply.Documents[0]); agreed.Sequence.After(removed) {
 		upTo = lifecycle.Position{Sequence: agreed.Sequence, CreatedAt: agreed.CreatedAt}
+		if agreed.Sequence.I == 0 { // no stamp of the server, but a result of firstStartSince
+			upTo.CreatedAt = bson.DateTime(agreed.Sequence.T) * 1000
+		}
 	}
 	return reply.Time, upTo, nil
+}
+
+// firstStartSince returns the second in which the first group after the given time has subscribed,
+// or zero if none has.
+func firstStartSince(groups []lifecycle.Subscription, since bson.DateTime) (first bson.Timestamp) {
+	for _, s := range groups {
+		if second := uint32(s.CreatedAt / 1000); s.CreatedAt > since && !s.Removing {
+			first.T = min(second, cmp.Or(first.T, second))
+		}
+	}
+	return first
 }
 
 // logOmitted warns if the group has not asked to omit events.

@@ -21,7 +21,7 @@ type Registry struct {
 	*process.Process
 	// OnRestored is called when a deleted subscription was stored again.
 	OnRestored func()
-	// OnNewOptions is called when a subscription has got other ReplicaOptions, or its first.
+	// OnNewOptions is called when a subscription has got another policy, or its first.
 	OnNewOptions func()
 
 	Topics  []*Topic         // in the order of their first subscription
@@ -79,7 +79,7 @@ type Request struct {
 	Timeout        time.Duration
 	DefaultTimeout bool
 	Handler        Handler
-	// Truncated is what earlier releases store in place of Policy. They round a tiny delay to 0.
+	// Truncated is Policy as earlier releases have stored it, with a tiny delay rounded to 0.
 	Truncated lifecycle.Policy
 }
 

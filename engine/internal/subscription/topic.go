@@ -70,7 +70,8 @@ func NewTopic(name string) *Topic { return &Topic{Name: name, Legacy: discovery.
 
 // HistoryRetention is for how long the group keeps history. It is negative if that is for ever.
 func (t *Topic) HistoryRetention() time.Duration {
-	kept, _ := lifecycle.Subscription{Policy: t.Policy, Replica: t.Replica}.HistoryRetention()
+	replica := lifecycle.ReplicaOptions{Keeping: t.Replica.AtLeast(t.Policy.Keeping)}
+	kept, _ := lifecycle.Subscription{Policy: t.Policy, Replica: replica}.HistoryRetention()
 	return kept
 }
 

@@ -63,7 +63,7 @@ var Kinds = []*Kind{
 		topicParam,
 		param("form", "single split-options batch-of-one batch long-batch one-by-one",
 			"engine.Topic.Publish(options) engine.Topic.PublishAll(messages)"),
-		param("keys", "none new stored stored-first stored-last all-keyed twice other-topic aborted",
+		param("keys", "none new stored stored-first stored-last all-keyed twice other-topic aborted reused twice-reused",
 			"engine.PublishOptions.Key engine.Message.Key"),
 		param("transaction", "none commit abort slow", ""),
 		param("delay", "none short mixed long negative", "engine.PublishOptions.Delay engine.Message.Delay"),

@@ -5,9 +5,11 @@ package calls
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -30,7 +32,8 @@ type message struct {
 
 var messageCounts = map[string]int{"batch": 3, "long-batch": 5, "one-by-one": 3}
 
-// keyPatterns has the keys of a call's messages, in turn.
+// keyPatterns has the keys of a call's messages, in turn. A key that comes again has the data of
+// its first message, unless it is "reused".
 var keyPatterns = map[string][]string{
 	"none":         {"none"},
 	"new":          {"new"},
@@ -41,6 +44,8 @@ var keyPatterns = map[string][]string{
 	"twice":        {"same", "same", "none", "same"},
 	"other-topic":  {"other-topic", "new"},
 	"aborted":      {"aborted", "none"},
+	"reused":       {"stored reused", "new", "stored", "none"},
+	"twice-reused": {"same", "same reused", "none", "same", "same reused"},
 }
 
 var delayPatterns = map[string][]time.Duration{
@@ -78,8 +83,9 @@ func (a *actor) publishCall(ctx context.Context, call Call) (ids []string, err e
 	before, faults, began := a.documents("events"), a.faultCount(), a.world.ServerNow()
 	topic := engine.NewTopic[payload](call.get("topic"))
 	var overtaking []string
+	var reused []int
 	err = a.transact(ctx, call, func(inside context.Context) (err error) {
-		ids, err = a.send(inside, topic, call.get("form"), messages)
+		ids, reused, err = a.send(inside, topic, call.get("form"), messages)
 		if err != nil || call.get("transaction") != "slow" {
 			return err
 		}
@@ -100,6 +106,7 @@ func (a *actor) publishCall(ctx context.Context, call Call) (ids []string, err e
 		a.judged(call, "aborted")
 	default:
 		p.checkStored()
+		p.checkReused(reused)
 		p.checkNothingBut(slices.Concat(ids, overtaking))
 		if a.faultCount() == faults {
 			p.checkOrder()
@@ -125,7 +132,8 @@ func (a *actor) compose(ctx context.Context, call Call) (messages []engine.Messa
 	same := fmt.Sprint("same-", len(a.messages))
 	for i := range cmp.Or(messageCounts[call.get("form")], 1) {
 		m := message{topic: call.get("topic"), handler: call.get("handler"), sentAt: a.world.Now()}
-		m.Key, err = a.key(ctx, keys[i%len(keys)], m.topic, same)
+		kind, isReused := strings.CutSuffix(keys[i%len(keys)], " reused")
+		m.Key, err = a.key(ctx, kind, m.topic, same)
 		if err != nil {
 			return nil, err
 		}
@@ -141,9 +149,31 @@ func (a *actor) compose(ctx context.Context, call Call) (messages []engine.Messa
 		a.messages = append(a.messages, m)
 		sent := m.Message
 		sent.Headers = maps.Clone(m.Headers) // the engine must not reach the model's copy
+		if !isReused {
+			sent.Data = a.firstWithKey(a.documents("events"), messages, m).Data
+		}
 		messages = append(messages, sent)
 	}
 	return messages, nil
+}
+
+// firstWithKey returns the message that the event of m must have: the topic's first with its key,
+// among the stored events and the messages of the call.
+func (r *run) firstWithKey(events []bson.D, call []engine.Message[payload], m message) message {
+	if m.Key == "" {
+		return m
+	}
+	for _, stored := range events {
+		if earlier := r.messageOf(stored); earlier.Key == m.Key && earlier.topic == m.topic {
+			return earlier
+		}
+	}
+	for _, earlier := range call {
+		if earlier.Key == m.Key {
+			return r.message(earlier.Data.Serial)
+		}
+	}
+	return m
 }
 
 func (a *actor) key(ctx context.Context, kind, topic, same string) (string, error) {
@@ -172,7 +202,19 @@ func (a *actor) publishKey(ctx context.Context, topic, transaction string) (stri
 	return a.messages[len(a.messages)-1].Key, err
 }
 
-func (a *actor) send(ctx context.Context, topic engine.Topic[payload], form string, messages []engine.Message[payload]) ([]string, error) {
+// send also returns the indexes of the messages that are refused for their keys, which is no error.
+func (a *actor) send(ctx context.Context, topic engine.Topic[payload], form string, messages []engine.Message[payload]) (ids []string, reused []int, err error) {
+	if form == "one-by-one" {
+		return a.sendEach(ctx, topic, messages)
+	}
+	ids, err = a.sendAs(ctx, topic, form, messages)
+	if refusal, ok := errors.AsType[*engine.KeyReusedError](err); ok && len(ids) == len(messages) {
+		return ids, refusal.Messages, nil
+	}
+	return ids, nil, err
+}
+
+func (a *actor) sendAs(ctx context.Context, topic engine.Topic[payload], form string, messages []engine.Message[payload]) ([]string, error) {
 	var options []engine.PublishOptions
 	switch m := messages[0]; form {
 	case "single":
@@ -183,28 +225,29 @@ func (a *actor) send(ctx context.Context, topic engine.Topic[payload], form stri
 			options = append(options, engine.PublishOptions{Headers: map[string]string{name: m.Headers[name]}})
 		}
 		options = append(options, engine.PublishOptions{})
-	case "one-by-one":
-		return a.sendEach(ctx, topic, messages)
 	default:
 		return topic.PublishAll(ctx, a.engine, messages)
 	}
 	id, err := topic.Publish(ctx, a.engine, messages[0].Data, options...)
-	if err != nil {
+	if err != nil && !errors.Is(err, engine.ErrKeyReused) {
 		return nil, err
 	}
-	return []string{id}, nil
+	return []string{id}, err
 }
 
 // sendEach puts several calls into one transaction.
-func (a *actor) sendEach(ctx context.Context, topic engine.Topic[payload], messages []engine.Message[payload]) (ids []string, err error) {
+func (a *actor) sendEach(ctx context.Context, topic engine.Topic[payload], messages []engine.Message[payload]) (ids []string, reused []int, err error) {
 	for i := range messages {
-		id, err := a.send(ctx, topic, "single", messages[i:i+1])
+		id, refused, err := a.send(ctx, topic, "single", messages[i:i+1])
 		if err != nil {
-			return ids, err
+			return ids, reused, err
+		}
+		if len(refused) > 0 {
+			reused = append(reused, i)
 		}
 		ids = append(ids, id...)
 	}
-	return ids, nil
+	return ids, reused, nil
 }
 
 // messageOf returns the message whose data an event has, or the zero value.
@@ -238,18 +281,22 @@ func withID(documents []bson.D, id string) bson.D {
 	return nil
 }
 
-// owner returns the message that the event of m must have: the topic's first with its key.
+// owner returns the message that the event of m must have.
 func (p publication) owner(m engine.Message[payload]) message {
-	if m.Key == "" {
-		return p.message(m.Data.Serial)
-	}
-	for _, stored := range p.before {
-		if earlier := p.messageOf(stored); earlier.Key == m.Key && earlier.topic == p.call.get("topic") {
-			return earlier
+	return p.firstWithKey(p.before, p.messages, p.message(m.Data.Serial))
+}
+
+// checkReused requires an error for each message whose data is not stored, and for no other.
+func (p publication) checkReused(reused []int) {
+	var want []int
+	for i, m := range p.messages {
+		if p.owner(m).Data != m.Data {
+			want = append(want, i)
 		}
 	}
-	first := slices.IndexFunc(p.messages, func(other engine.Message[payload]) bool { return other.Key == m.Key })
-	return p.message(p.messages[first].Data.Serial)
+	if !slices.Equal(reused, want) {
+		p.broken("expected %q to report the messages %v, whose keys have other data; saw it report %v", p.call, want, reused)
+	}
 }
 
 func (p publication) checkStored() {

@@ -70,6 +70,9 @@ func policyOf(o engine.SubscribeOptions) engine.SubscribeOptions {
 		RetryDelay: max(0, cmp.Or(o.RetryDelay, time.Second)), RetryMultiplier: cmp.Or(o.RetryMultiplier, 2),
 		MaxRetryDelay: cmp.Or(o.MaxRetryDelay, defaultCap),
 	}
+	if o.MaxRetries == 0 && !o.Unordered && !o.OrderByKey {
+		policy.MaxRetries = engine.NoRetryLimit
+	}
 	if o.Delivery == engine.AtMostOnce {
 		policy.MaxRetries = 0
 	}
@@ -90,6 +93,9 @@ func storedPolicy(stored bson.D) engine.SubscribeOptions {
 	}
 	if extended := nested(stored, "extendedRetries"); extended != nil && integer(extended, "configVersion") == policy.Version {
 		policy.MaxRetries = integer(extended, "maxRetries")
+		if document.Get(stored, "ordered") == true {
+			policy.MaxRetries = engine.NoRetryLimit
+		}
 		policy.MaxRetryDelay = time.Duration(integer(extended, "maxRetryDelayMs")) * time.Millisecond
 	}
 	policy.MaxRetryDelay = cmp.Or(policy.MaxRetryDelay, defaultCap)

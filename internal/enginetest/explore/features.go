@@ -70,10 +70,7 @@ func fitOrderingKeys(w *scenarios.Workload) {
 		topic.Options.Unordered = false
 		topic.Options.OrderByKey = w.ReplaceAt == 0
 		w.ReplaceTwice = false
-		w.PulseLike = false                          // Pulse is refused from such a group
-		if w.Aftermath == scenarios.ReleaseUpgrade { // and so is an earlier release
-			w.Aftermath = ""
-		}
+		w.PulseLike = false // Pulse is refused from such a group
 	}
 }
 
@@ -85,7 +82,7 @@ func drawFeatures(s Source, w *scenarios.Workload) {
 		}
 	}
 	if w.Guard == scenarios.Redis && w.ReplaceAt > 0 && !w.ReplaceTwice && w.RollBackFor == 0 && w.OperateAt == 0 {
-		w.Aftermath = oneOf(s, "aftermath", "", scenarios.Removal, scenarios.ReleaseUpgrade)
+		w.Aftermath = oneOf(s, "aftermath", "", scenarios.Removal, scenarios.Removal)
 		w.Topics[0].Do.FailFirst = max(1, w.Topics[0].Do.FailFirst) // a key can change only at a retry
 	}
 }

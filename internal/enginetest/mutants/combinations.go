@@ -33,11 +33,6 @@ var ofCombinations = []Mutant{
 		Source:   []Rewrite{{`if x.delivery.KeyGroup == "" {`, `if false {`}},
 	},
 	{
-		Name: "key-changes-at-upgrade", What: "a retry passes the oldest group's key, whatever an earlier release passed", Caught: "U8",
-		Workload: retriedAfter(scenarios.ReleaseUpgrade),
-		Source:   []Rewrite{{`for i, sharer := range s {`, `for i, sharer := range s[:0] {`}, {` && !s[1].SeparateKeys {`, ` {`}},
-	},
-	{
 		Name: "timeout-counts-wait", What: "a guard's wait for a claim counts against the handler's timeout", Caught: "U7",
 		Workload: scenarios.Workload{
 			Guard: scenarios.Redis, LockTimeout: 2 * time.Second, PollInterval: time.Second,

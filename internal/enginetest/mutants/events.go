@@ -215,7 +215,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "policy-set-back", What: "a replica with an older policy replaces the newer one", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 2, Upgrade: true, LeaveAt: time.Second, PublishAt: time.Minute},
-		Source:   []Rewrite{{`case wanted.Version < stored.Policy.Version, `, `case `}},
+		Source:   []Rewrite{{`case wanted.Version < stored.Policy.Version:`, `case false:`}},
 	},
 	{
 		Name: "subscribed-twice",
@@ -297,7 +297,7 @@ var ofEvents = []Mutant{
 		Workload: scenarios.Workload{
 			Replicas: 2, Publishers: 2, ClientTimeout: scenarios.NoDeadlines, Topics: []scenarios.TopicLoad{{Events: 6, Together: 2, Pause: 5 * time.Second}},
 		},
-		Source: []Rewrite{{`if !write.IsLate(event.Sequence) {`, `if true {`}, ignoreLateNotices},
+		Source: []Rewrite{{`return !write.IsLate(event.Sequence)`, `return true`}, ignoreLateNotices},
 		Faults: []faults.Fault{{
 			Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 20 * time.Second,

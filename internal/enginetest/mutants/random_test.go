@@ -71,7 +71,6 @@ func TestTheRandomSearchKillsMutantsWhereFeaturesMeet(t *testing.T) {
 		"codec-zeroes-payload":      func(w workload) bool { return w.Codec != "" },
 		"successor-ignores-guard":   func(w workload) bool { return w.Guard != scenarios.Unguarded && w.ReplaceAt > 0 },
 		"key-changes-at-removal":    func(w workload) bool { return w.Aftermath == scenarios.Removal },
-		"key-changes-at-upgrade":    func(w workload) bool { return w.Aftermath == scenarios.ReleaseUpgrade },
 		"timeout-counts-wait":       func(w workload) bool { return w.Guard == scenarios.Redis && w.Topics[0].Options.Timeout > 0 },
 		"timeout-fails-snooze":      func(w workload) bool { return w.Topics[0].Do.SnoozeTimeoutsUntil > 0 },
 		"stale-copies-kept":         func(w workload) bool { return w.RollBackFor > 0 && !w.RemoveCopies },

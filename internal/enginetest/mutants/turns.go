@@ -27,8 +27,8 @@ var ofLaterTurns = []Mutant{
 		},
 		Faults: []faults.Fault{inject(faults.LoseCall, protocol.Publish, 2, 0)},
 		Source: []Rewrite{{
-			`stored, err := p.publishBatch(ctx, topic, messages[:count])`,
-			`stored, err := p.publishBatch(ctx, topic, messages[:count]); if len(ids) > 0 { err = nil }`,
+			`ids, known, err := p.publishBatch(ctx, topic, messages[:count])`,
+			`ids, known, err := p.publishBatch(ctx, topic, messages[:count]); if len(result.IDs) > 0 { err = nil }`,
 		}},
 	},
 	{
