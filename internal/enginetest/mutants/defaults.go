@@ -26,7 +26,7 @@ var ofDefaults = []Mutant{
 	},
 	{
 		Name: "duplicate-is-an-error", What: "equal data under a stored key is reported as other data", Caught: "I17",
-		Workload: script("subscribe", "publish keys=stored"),
+		Workload: script("subscribe", "publish", "publish keys=stored"),
 		Command: func(c store.Command) store.Command {
 			if c.Point == protocol.PublishStamps {
 				c.Projection = bson.D{{Key: "sequence", Value: int32(1)}}
@@ -59,6 +59,7 @@ var ofDefaults = []Mutant{
 		},
 		Faults: []faults.Fault{{
 			Kind: faults.Crash, Process: "worker-1", Point: string(protocol.ReconcileScan), Position: faults.Before, Occurrence: 3,
+			Span: 5 * time.Second,
 		}},
 		Source: []Rewrite{{
 			`case wanted.Version < stored.Policy.Version:`,

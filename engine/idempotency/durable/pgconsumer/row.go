@@ -23,7 +23,7 @@ const maxKey = 2680
 func insert(ctx context.Context, tx pgport.Executor, claim *pgport.Statement, id, topic string, more ...any) (claimed bool, err error) {
 	id, topic = asText(id), asText(topic)
 	if len(id)+len(topic) > maxKey {
-		// A longer key fits if PostgreSQL can compress it, so another writer may have stored it whole.
+		// A longer key fits if it can be compressed, so another writer may have stored it whole.
 		if found, err := isOneRow(tx.Exec(ctx, pgport.FindClaim, id, topic)); found || err != nil {
 			return false, err
 		}
