@@ -75,17 +75,33 @@ func (w *run) OwesDelivery() bool { return slices.ContainsFunc(w.allQueues(), qu
 
 // isOwed reports whether a group has yet to finish an event. With Latest, it is owed only the
 // events newer than its first subscription, unless it is among the topic's first groups. An event
-// behind the failed head of its ordering key is not owed until an operator acts.
+// behind the failed head of its ordering key is not owed until an operator acts, and neither are
+// the events of a blocked topic.
 func (q queue) isOwed() bool {
 	return slices.ContainsFunc(q.documents("subscriptions"), func(subscription bson.D) bool {
 		group, topic := document.Text(subscription, "consumerGroup"), document.Text(subscription, "topic")
 		latest := document.Text(subscription, "offsetReset") == "latest"
-		return group != "" && slices.ContainsFunc(q.documents("events"), func(event bson.D) bool {
+		return group != "" && !q.isBlocked(subscription) && slices.ContainsFunc(q.documents("events"), func(event bson.D) bool {
 			id := document.Text(event, "_id")
 			owed := document.Text(event, "topic") == topic && (!latest || q.ended.Newer(q.sim, group, topic, id))
 			return owed && !q.ended.Has(q.sim, group, id) && !q.ended.Held(q.sim, group, id)
 		})
 	})
+}
+
+// isBlocked reports whether the head of an ordered topic without a MaxRetries has failed as often
+// as any other event may by default. Its retries have no end that a run could wait for.
+func (q queue) isBlocked(subscription bson.D) bool {
+	const defaultAttempts = 26
+	number := func(d bson.D, field string) int64 { return document.Integer(document.Get(d, field)) }
+	defaults, _ := document.Get(subscription, "extendedRetries").(bson.D)
+	isDefault := defaults != nil && number(defaults, "configVersion") == number(subscription, "configVersion")
+	isBeyond := func(attempt bson.D) bool {
+		shares := func(field string) bool { return document.Text(attempt, field) == document.Text(subscription, field) }
+		isPending := document.Text(attempt, "status") == "pending"
+		return isPending && number(attempt, "attempt") > defaultAttempts && shares("consumerGroup") && shares("topic")
+	}
+	return isDefault && document.Get(subscription, "ordered") == true && slices.ContainsFunc(q.documents("history"), isBeyond)
 }
 
 func (w *run) IsRetrying() bool {

@@ -158,6 +158,30 @@ func TestAnEventOfARetiredGroupIsNotOverdue(t *testing.T) {
 	})
 }
 
+func TestARunDoesNotWaitForEverForABlockedOrderedTopic(t *testing.T) {
+	twins.NeedRuntime(t)
+	orders, handled := engine.NewTopic[int]("orders"), map[int]int{}
+	simtest.Check(t, simtest.Options{Plan: "schedule seeded"}, func(w *simtest.World) {
+		clear(handled)
+		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
+			eng := must(simmongo.Engine(ctx, p, engine.Options{ConsumerGroup: "shop"}))
+			must(orders.PublishAll(ctx, eng, []engine.Message[int]{{Data: 1}, {Data: 2}, {Data: 3}}))
+			must(orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(_ context.Context, event engine.Event[int]) error {
+				handled[event.Data]++
+				if event.Data == 2 {
+					return errors.New("declined")
+				}
+				return nil
+			}))
+			p.Wait(ctx)
+			return nil
+		})
+	})
+	if handled[1] != 1 || handled[2] != 26 || handled[3] != 0 {
+		t.Errorf("calls by event: %v", handled)
+	}
+}
+
 func TestHoursOfRetriesAreSearchedWithinTheDefaultBudget(t *testing.T) {
 	long.Only(t)
 	orders := engine.NewTopic[bool]("orders")
