@@ -2,7 +2,9 @@ package properties
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -65,6 +67,7 @@ type disturbance struct {
 	process     int // or allProcesses
 	harm        harm
 	from, until time.Duration
+	kind        faults.Kind // empty if it only acts like a fault
 	isWait      bool // for the locks of a transaction; nothing has failed
 }
 
@@ -89,7 +92,7 @@ type allowances struct {
 type clockStep struct{ from, until, by time.Duration }
 
 func (s *State) faultInjected(event *journal.Event, fault *journal.Fault) {
-	d := disturbance{process: event.Process, harm: lostLeases, from: event.Time, until: event.Time + fault.Span}
+	d := disturbance{process: event.Process, harm: lostLeases, from: event.Time, until: event.Time + fault.Span, kind: fault.Kind}
 	if known, ok := harms[fault.Kind]; ok {
 		d.harm = known
 	}
@@ -221,6 +224,79 @@ func (s *State) errorsSince(process int) time.Duration {
 		}
 	}
 	return since - 2*s.longestLease()
+}
+
+// lastingDamage has the faults whose damage stays until a process looks, each with the error by
+// which that process reports it.
+var lastingDamage = map[faults.Kind]string{
+	faults.DeleteSubscriptions: "was deleted; it is stored again",
+	faults.DropIndex:           "found no such index",
+}
+
+// waitsForClaim matches the report of a guard about a claim, whose holder can be any process.
+var waitsForClaim = regexp.MustCompile(`event \S+ (waits|is waiting): `)
+
+// faultExplains reports whether a fault can have caused a reported error. since is what
+// errorsSince returned at the time of the report.
+func (s *State) faultExplains(report *journal.Event, since time.Duration) bool {
+	text := report.Data.(*journal.Problem).Error
+	isOfAnother := waitsForClaim.MatchString(text)
+	return slices.ContainsFunc(s.disturbances, func(d disturbance) bool {
+		damage, lasts := lastingDamage[d.kind]
+		isCurrent := d.until >= s.earliest(since)-s.reconnectDelay() || (lasts && strings.Contains(text, damage))
+		return (d.touches(report.Process) || isOfAnother) && d.from <= s.latest(report.Time) && isCurrent
+	})
+}
+
+// driftOver returns the most that any clock gains or loses in a span of time.
+func (s *State) driftOver(span time.Duration) (most time.Duration) {
+	for _, perHour := range s.drift {
+		most = max(most, time.Duration(float64(span)*perHour.Hours()))
+	}
+	return most
+}
+
+// timerMayEndEarly reports whether an attempt of the delivery has waited for a timer while a
+// clock drifts. The timer then ends before the attempt is due, and a poll has to find that.
+func (s *State) timerMayEndEarly(d *Delivery) bool {
+	if d == nil || len(s.drift) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(s.AttemptsOf(d.ID), func(a *Attempt) bool { return a.Due > a.CreatedAt })
+}
+
+// dateErrorOf returns by how much the dates that a publisher gives an event can be wrong. It
+// extrapolates the server's time by its own clock, which may drift, and a fault can delay the reply
+// with that time or the write.
+func (s *State) dateErrorOf(event *Event) time.Duration {
+	var longest time.Duration
+	for _, d := range s.disturbances {
+		if d.touches(event.author.Process) && d.from <= event.Stored {
+			longest = max(longest, d.until-d.from)
+		}
+	}
+	return longest + time.Duration(event.Stored.Hours()*float64(s.drift[event.author.Process]))
+}
+
+// misdating are the faults by which a write can become visible long after its date, or have a date
+// that the clock has left behind.
+var misdating = []faults.Kind{
+	faults.ClockBack, faults.Lag, faults.Rollback, faults.Failover, faults.VisibilityGap, faults.TornUpsert, faults.TornFind,
+}
+
+// scanTime is how much longer a repair may take because stored dates mislead. Only the scan of all
+// pending deliveries then finds it, which may have to go round twice, at a delivery for each poll.
+func (s *State) scanTime(group string) time.Duration {
+	if !slices.ContainsFunc(s.disturbances, func(d disturbance) bool { return slices.Contains(misdating, d.kind) }) {
+		return 0
+	}
+	backlog := 0
+	for _, d := range s.Deliveries {
+		if d.Group == group {
+			backlog++
+		}
+	}
+	return 2 * time.Duration(backlog) * s.paceOf(group).poll
 }
 
 // undisturbedSince returns from when on a group's work is due in time again: the end of the last

@@ -267,7 +267,7 @@ func (s *State) wrote(event *journal.Event, write *journal.Write) {
 func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 	stored := s.events[write.Key]
 	if stored != nil && stored.Gone { // its key is free again, and this is a new publication
-		s.Events = slices.DeleteFunc(s.Events, func(other *Event) bool { return other == stored })
+		s.removeEvent(stored)
 		stored = nil
 	}
 	if stored == nil {
@@ -283,8 +283,7 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 		stored.orderingKey = cmp.Or(document.Text(headers, protocol.OrderingKeyHeader), document.Text(write.Document, "orderingKey"))
 		stored.created = s.virtual(document.Get(write.Document, "createdAt"))
 		stored.delay, stored.notBefore = s.delayOf(write.Document)
-		s.events[write.Key] = stored
-		s.Events = append(s.Events, stored)
+		s.addEvent(stored)
 	} else if stored.markedLate == 0 && !isKeeping(write) {
 		stored.markedLate = event.Step
 	}
@@ -417,9 +416,8 @@ func (s *State) wroteDelivery(event *journal.Event, write *journal.Write) {
 	now.finalAttempt = integer(write.Document, "finalAttempt")
 	s.Delivery = &Change[Delivery]{}
 	if known == nil {
-		known = &Delivery{}
-		s.deliveries[write.Key] = known
-		s.Deliveries = append(s.Deliveries, known)
+		known = new(now)
+		s.addDelivery(known)
 	} else {
 		before := *known
 		s.Delivery.Before = &before
@@ -542,9 +540,7 @@ func (s *State) SubscriptionOf(group, topic string) *Subscription {
 }
 
 func (s *State) delivered(group, event string) bool {
-	return slices.ContainsFunc(s.Deliveries, func(d *Delivery) bool {
-		return d.Group == group && d.EventID == event && d.Terminal()
-	})
+	return slices.ContainsFunc(s.deliveriesOfEvent[event], func(d *Delivery) bool { return d.Group == group && d.Terminal() })
 }
 
 // Deserves reports whether the subscription's group must get the event. That depends on the start

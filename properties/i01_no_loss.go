@@ -134,11 +134,12 @@ func (l *noLossChecker) checkUnacknowledged(s *State, subscription *Subscription
 
 // firstDelivery returns nil if the event has never had a delivery in the group.
 func firstDelivery(s *State, group, event string) *Delivery {
-	i := slices.IndexFunc(s.Deliveries, func(d *Delivery) bool { return d.Group == group && d.EventID == event })
-	if i < 0 {
-		return nil
+	for _, d := range s.deliveriesOfEvent[event] {
+		if d.Group == group {
+			return d
+		}
 	}
-	return s.Deliveries[i]
+	return nil
 }
 
 // checkAccountedFor requires that an acknowledged event has a delivery, or that a scan will still
@@ -202,9 +203,9 @@ func checkEventCouldGo(s *State, event *Event) {
 
 func checkEventWasFinished(s *State, subscription *Subscription, event *Event) {
 	state := "undiscovered"
-	for _, d := range s.Deliveries {
+	for _, d := range s.deliveriesOfEvent[event.ID] {
 		switch {
-		case d.Group != subscription.Group || d.EventID != event.ID:
+		case d.Group != subscription.Group:
 		case d.failed() && !d.Gone:
 			state = "failed"
 		case d.Terminal() || d.Gone:

@@ -22,8 +22,8 @@ func (uniquenessChecker) Observe(s *State, _ *journal.Event) {
 	if s.Delivery != nil && s.Delivery.Before == nil {
 		s.checked()
 		now := s.Delivery.After
-		for _, other := range s.Deliveries {
-			if other != now && other.Group == now.Group && other.EventID == now.EventID && !other.Gone {
+		for _, other := range s.deliveriesOfEvent[now.EventID] {
+			if other != now && other.Group == now.Group && !other.Gone {
 				s.Violate("expected convergence on one delivery to group %s of event %s; "+
 					"saw a second delivery",
 					now.Group, now.EventID)

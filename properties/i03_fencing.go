@@ -233,8 +233,8 @@ func (s *State) holds(token string, event *journal.Event) bool {
 // its process is frozen, or stalled during the lease. Only the engine's handlers have a context: a
 // handler of Pulse cannot be cancelled, and only the fence on its outcome stops it.
 func checkCancelled(s *State, attempt *Attempt) {
-	for _, h := range s.Handlers {
-		if !h.Ended && h.DeliveryID == attempt.DeliveryID && h.Number == attempt.Number && !h.Cancelled && s.reportsEngine(h.Process) &&
+	for _, h := range s.unendedHandlers {
+		if h.DeliveryID == attempt.DeliveryID && h.Number == attempt.Number && !h.Cancelled && s.reportsEngine(h.Process) &&
 			!s.excused(byFreeze, s.Frozen(h.Process)) && !s.excused(byClock, s.clockIsAhead()) &&
 			!s.excused(byStall, s.stalledBetween(h.Process, attempt.LockedUntil-s.longestLease(), attempt.LockedUntil)) {
 			s.Violate("expected the handler to be cancelled before attempt %d of delivery %s is reaped; "+

@@ -34,8 +34,8 @@ func (terminalChecker) Observe(s *State, event *journal.Event) {
 
 // checkFailureStays checks that a handler does not run under a new delivery of a failed event.
 func checkFailureStays(s *State, started *Handler) {
-	for _, failed := range s.Deliveries {
-		if failed.EventID != started.EventID || failed.ID == started.DeliveryID || failed.Status != "error" {
+	for _, failed := range s.deliveriesOfEvent[started.EventID] {
+		if failed.ID == started.DeliveryID || failed.Status != "error" {
 			continue
 		}
 		isBinding := failed.Group == started.Group && failed.Gone && !s.forgotten(failed.ID, failed.Ended)

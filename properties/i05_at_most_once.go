@@ -26,8 +26,8 @@ func (atMostOnceChecker) Observe(s *State, event *journal.Event) {
 	}
 	s.checked()
 	starts := 0
-	for _, h := range s.Handlers {
-		if h.Group == started.Group && h.EventID == started.Event && !s.forgotten(h.DeliveryID, h.Started) {
+	for _, h := range s.handlersOfEvent[started.Event] {
+		if h.Group == started.Group && !s.forgotten(h.DeliveryID, h.Started) {
 			starts++
 		}
 	}

@@ -36,7 +36,7 @@ type numberingChecker struct {
 
 // checkStart checks that the attempt's earlier handlers have all postponed it.
 func (n *numberingChecker) checkStart(s *State, started *Handler) {
-	for _, other := range s.Handlers {
+	for _, other := range s.handlersOfEvent[started.EventID] {
 		if other != started && other.DeliveryID == started.DeliveryID && other.Number == started.Number &&
 			!other.postponed && !s.excused(byHand, n.unlocked[started.DeliveryID]) {
 			s.Violate("expected one handler for attempt %d of delivery %s; saw a second one start",

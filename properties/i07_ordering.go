@@ -21,6 +21,7 @@ var ordering = Property{
 	New: func() Checker {
 		return &orderingChecker{
 			last: map[publisherTopic]*Event{}, publishing: map[int]*publishCall{}, lastScan: map[int]int{}, foundAt: map[string]int{},
+			lastHeads: map[int]int{}, headAt: map[string]int{},
 		}
 	},
 }
@@ -33,6 +34,8 @@ type orderingChecker struct {
 	publishing map[int]*publishCall // by task: its latest call
 	lastScan   map[int]int          // by process: the step at which its last scan began
 	foundAt    map[string]int       // by delivery: the step of the scan that discovered it
+	lastHeads map[int]int // by task: the step at which it last asked for the heads of keys
+	headAt map[string]int // by delivery: the step of the query that found it to be a head
 }
 
 // legacyScans are the scans that may read legacy events.
@@ -104,6 +107,7 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 		}
 	}
 	o.observeScans(s, event)
+	o.observeHeads(s, event)
 	o.observePublish(event)
 	if event.Kind == journal.Published {
 		o.checkPublishOrder(s, event)
@@ -124,8 +128,8 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 	// A handler whose lease has expired is a zombie: it can no longer record an outcome, and no
 	// database can stop it. Deleting a subscription also deletes its ordering lease, which the
 	// holder notices only at the next renewal.
-	for _, other := range s.Handlers {
-		running := other != started && !other.Ended && other.Started <= s.earliestAction(event.Process)
+	for _, other := range s.unendedHandlers {
+		running := other != started && other.Started <= s.earliestAction(event.Process)
 		if !running || other.Group != started.Group || other.Topic != started.Topic || !sharesOrder(other.EventID) {
 			continue
 		}
@@ -143,20 +147,31 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 				started.EventID, other.EventID, other.Group)
 		}
 	}
-	for _, earlier := range s.Events {
+	if this != nil {
+		o.checkEarlierEvents(s, subscription, started, this)
+	}
+}
+
+// checkEarlierEvents checks that the events before the started one in its order have let it pass.
+func (o *orderingChecker) checkEarlierEvents(s *State, subscription *Subscription, started *Handler, this *Event) {
+	lane := s.Events
+	if subscription.ByKey {
+		lane = s.eventsOfKey[this.lane()]
+	}
+	for _, earlier := range lane {
 		if earlier == this {
 			// The rest became visible later, whatever their sequence, so the engine could not wait
 			// for them.
 			break
 		}
-		if this == nil || !s.Deserves(subscription, earlier) || !earlier.First.Before(this.First) || !sharesOrder(earlier.ID) {
+		if !s.Deserves(subscription, earlier) || !earlier.First.Before(this.First) {
 			continue
 		}
 		if earlier.Gone && firstDelivery(s, started.Group, earlier.ID) == nil { // I1 judges the deletion
 			continue
 		}
 		inconsistentScan := this.First.Legacy() && o.from <= earlier.Stored && earlier.Stored <= o.to && o.to > 0
-		if s.completedOnce(subscription, earlier.ID) || s.succeeded(started.Group, earlier.ID) {
+		if s.letsPass(subscription, earlier.ID, o.headAt[started.DeliveryID]) {
 			s.checked()
 		} else if !s.excused(byLegacyScan, inconsistentScan) &&
 			s.checkedUnless(byLateEvent, s.missedByScan(earlier, o.foundAt[started.DeliveryID])) {
@@ -186,10 +201,28 @@ func (o *orderingChecker) observeScans(s *State, event *journal.Event) {
 	}
 }
 
-// succeeded reports whether the event's success is recorded. That is final, even before the
-// delivery is updated.
-func (s *State) succeeded(group, event string) bool {
-	return slices.ContainsFunc(s.Attempts, func(a *Attempt) bool {
-		return a.EventID == event && a.Group == group && a.Status == "success"
+// observeHeads notes since when each delivery has been the head of its ordering key, as far as the
+// process knew that gave it its attempt.
+func (o *orderingChecker) observeHeads(s *State, event *journal.Event) {
+	if command, sent := event.Data.(*journal.Command); sent && command.Point == string(protocol.KeyHeads) {
+		o.lastHeads[event.Task] = event.Step
+	}
+	if c := s.Attempt; c != nil && c.Before == nil && c.After.Number == 1 {
+		o.headAt[c.After.DeliveryID] = o.lastHeads[event.Task]
+	}
+}
+
+// letsPass reports whether the group lets a later event run that has become a head at the given
+// step. A success does as soon as it is recorded, even before its delivery ends. In the order by
+// key a failure does not, and one that was given up only until an operator retries it.
+func (s *State) letsPass(sub *Subscription, event string, headAt int) bool {
+	return slices.ContainsFunc(s.deliveriesOfEvent[event], func(d *Delivery) bool {
+		switch {
+		case d.Group != sub.Group:
+			return false
+		case sub.ByKey && !d.holdsKey(), !sub.ByKey && (d.Terminal() || d.retry.after > 0), sub.ByKey && headAt < d.retry.givenUpUntil:
+			return true
+		}
+		return slices.ContainsFunc(s.AttemptsOf(d.ID), func(a *Attempt) bool { return a.Status == "success" })
 	})
 }

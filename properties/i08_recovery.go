@@ -2,7 +2,6 @@ package properties
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -221,8 +220,8 @@ func (b *recoveryChecker) checkWait(s *State, sub *Subscription, event *Event, d
 	if sub == nil || event == nil || sub.paused || sub.subscribedStep == 0 {
 		return
 	}
-	isBusy := func(h *Handler) bool { return h != started && !h.Ended && h.Group == sub.Group }
-	if slices.ContainsFunc(s.Handlers, isBusy) || s.excused(byLateEvent, b.undiscoverable(s, event)) {
+	isBusy := func(h *Handler) bool { return h != started && h.Group == sub.Group }
+	if slices.ContainsFunc(s.unendedHandlers, isBusy) || s.excused(byLateEvent, b.undiscoverable(s, event)) {
 		return
 	}
 	undisturbed, touched := s.undisturbedSince(sub.Group)
@@ -235,7 +234,7 @@ func (b *recoveryChecker) checkWait(s *State, sub *Subscription, event *Event, d
 		return
 	}
 	// Any process may hold what the event needs.
-	bound := b.bound(s, sub, event, touched) + s.slack + s.stallTime(allProcesses, since, s.Now)
+	bound := b.bound(s, sub, event, d, touched) + s.slack + s.stallTime(allProcesses, since, s.Now)
 	switch {
 	case waited <= bound:
 	case started != nil:
@@ -295,10 +294,10 @@ func (s *State) describeWait(d *Delivery) string {
 const pollsToStart = 4
 
 // bound is how long a due event may wait. touched says that a fault has affected its group.
-func (b *recoveryChecker) bound(s *State, sub *Subscription, event *Event, touched bool) time.Duration {
+func (b *recoveryChecker) bound(s *State, sub *Subscription, event *Event, d *Delivery, touched bool) time.Duration {
 	pace := s.paceOf(sub.Group)
 	bound := protocol.MaxDiscoveryDelay + protocol.MaxSuccessDelay + protocol.MaxEndingDelay + goroutineSteps
-	bound += time.Duration(float64(pace.poll+sub.MaxDelay) * s.largestDrift()) // of a timer
+	bound += s.driftOver(pace.poll + sub.MaxDelay) // a timer
 	if event.Position.Legacy() && b.dropped[event.ID] {
 		bound += protocol.SweepLeases * pace.lock
 	}
@@ -308,22 +307,11 @@ func (b *recoveryChecker) bound(s *State, sub *Subscription, event *Event, touch
 		if len(s.disturbances) > len(s.ahead) { // a lease from before the clock was set back may have lost its holder
 			bound += s.setBack
 		}
-		if s.scansInPages {
-			bound += s.scanTime(sub.Group)
-		}
-	// The timer of a fast clock ends before the attempt is due, so a poll has to find that.
-	case b.needsPoll || s.largestDrift() > 0 || s.actedOn[sub.Group] > 0 || s.late(event) || event.restampedAt > 0:
+		bound += s.scanTime(sub.Group)
+	case b.needsPoll || s.timerMayEndEarly(d) || s.actedOn[sub.Group] > 0 || s.late(event) || event.restampedAt > 0:
 		bound += pollsToStart * pace.poll
 	}
 	return bound
-}
-
-// largestDrift is the share by which the worst clock runs fast or slow.
-func (s *State) largestDrift() (share float64) {
-	for _, perHour := range slices.Sorted(maps.Values(s.drift)) {
-		share = max(share, perHour.Hours())
-	}
-	return share
 }
 
 // goroutineSteps is the slack in a deadline for running the code itself: each step of an ordinary

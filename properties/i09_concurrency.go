@@ -27,11 +27,11 @@ func (concurrencyChecker) Observe(s *State, event *journal.Event) {
 		return
 	}
 	started, running := event.Data.(*journal.Attempt), 0
-	for _, h := range s.Handlers {
+	for _, h := range s.unendedHandlers {
 		if s.closingTasks[h.Task] { // the limit is that of the engine that has taken over
 			continue
 		}
-		if !h.Ended && h.Process == event.Process && h.Topic == started.Topic && h.Group == started.Group {
+		if h.Process == event.Process && h.Topic == started.Topic && h.Group == started.Group {
 			running++
 		}
 	}

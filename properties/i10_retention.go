@@ -266,14 +266,7 @@ const expiryTolerance = 10 * time.Minute
 // checkEventExpiry ignores events that no engine stored.
 func checkEventExpiry(s *State, event *Event) {
 	kept, published := s.virtual(event.Expires)-event.Stored-event.delay, false
-	// A publisher extrapolates the server's time by its own clock, which may run fast.
-	gained := time.Duration(event.Stored.Hours() * float64(s.drift[event.author.Process]))
-	// A fault can also delay the reply with that time, or the write after the date is computed.
-	for _, d := range s.disturbances {
-		if d.touches(event.author.Process) {
-			gained += d.until - d.from
-		}
-	}
+	gained := s.dateErrorOf(event)
 	for _, e := range s.Engines {
 		if e.Process != event.author.Process || e.Prefix != event.prefix {
 			continue

@@ -133,8 +133,8 @@ func (a *Attempt) unclaimed(group, topic string) bool {
 }
 
 func (s *State) running(process int, topic string) (handlers int) {
-	for _, h := range s.Handlers {
-		if !h.Ended && h.Process == process && h.Topic == topic {
+	for _, h := range s.unendedHandlers {
+		if h.Process == process && h.Topic == topic {
 			handlers++
 		}
 	}

@@ -3,7 +3,6 @@ package properties
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -42,11 +41,7 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 		interrupted := h.closing[event.Process] && causeClosed.begins(event.Data.(*journal.Problem).Error)
 		isAskedFor := causeUndiscovered.in(event.Data.(*journal.Problem).Error) && s.mayMissEvents(event.Process)
 		if !interrupted && !s.excused(byOption, isAskedFor) && !s.excused(byStall, s.stallMayCauseError(event.Process)) {
-			since := s.errorsSince(event.Process)
-			if lastingDamage.MatchString(event.Data.(*journal.Problem).Error) {
-				since = 0
-			}
-			h.reported = append(h.reported, report{event, since})
+			h.reported = append(h.reported, report{event, s.errorsSince(event.Process)})
 		}
 		if problem := event.Data.(*journal.Problem).Error; causeEnginePanic.in(problem) ||
 			causeWrongPayload.begins(problem) && s.deposed < s.Now { // otherwise it may be reading from a deposed primary
@@ -170,7 +165,7 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 	checkFailureIsDue(s, attempt, last, event)
 	switch {
 	case attempt.Status == "success":
-		if !slices.ContainsFunc(s.Handlers, attempt.succeededIn) { // an unlock lets a second one start
+		if !slices.ContainsFunc(s.handlersOfEvent[attempt.EventID], attempt.succeededIn) { // an unlock lets a second one start
 			s.Violate("expected a successful handler, as attempt %d of delivery %s is recorded as a success; "+
 				"saw none",
 				attempt.Number, attempt.DeliveryID)
@@ -249,19 +244,9 @@ func checkDelivery(s *State, delivery *Delivery, process int) {
 	}
 }
 
-// lastingDamage matches the errors about what stays as a fault has left it, until a process looks.
-var lastingDamage = regexp.MustCompile(`was deleted; it is stored again|found no such index`)
-
-var waitsForClaim = regexp.MustCompile(`event \S+ (waits|is waiting): `)
-
 func (h *truthChecker) Finish(s *State) {
 	for _, event := range h.reported {
-		// A guard that finds a claim reports on its holder, which can be any process.
-		isOfAnother := waitsForClaim.MatchString(event.Data.(*journal.Problem).Error)
-		explains := func(d disturbance) bool {
-			return (d.touches(event.Process) || isOfAnother) && d.from <= s.latest(event.Time) && d.until >= s.earliest(event.since)-s.reconnectDelay()
-		}
-		if s.excused(byFault, slices.ContainsFunc(s.disturbances, explains)) {
+		if s.excused(byFault, s.faultExplains(event.Event, event.since)) {
 			continue
 		}
 		s.Violate("expected no error without a fault; saw %s report one at step %d: %s",

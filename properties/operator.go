@@ -41,8 +41,9 @@ type retry struct {
 	// afterTakeover says that the delivery had ended when another group took over, and that this or
 	// an earlier retry came later.
 	afterTakeover bool
-	// givenUp says that an operator had skipped or dismissed the delivery, which lets its event go.
-	givenUp bool
+	// givenUpUntil is the step of the latest retry before which an operator had skipped or dismissed
+	// the delivery, which lets its event go and frees its key. It is zero if there was none.
+	givenUpUntil int
 }
 
 // grants reports whether the attempt is the one that the reopening has asked for.
@@ -90,7 +91,10 @@ func (s *State) applyOperatorAction(event *journal.Event, write *journal.Write) 
 		now.retry = retry{
 			after: int64(len(s.AttemptsOf(now.ID))), at: s.virtual(document.Get(write.Document, "updatedAt")),
 			afterTakeover: now.retry.afterTakeover || s.endedBeforeTakeover(s.Delivery.Before),
-			givenUp:       now.retry.givenUp || !s.Delivery.Before.failed(),
+			givenUpUntil:  now.retry.givenUpUntil,
+		}
+		if !s.Delivery.Before.failed() {
+			now.retry.givenUpUntil = event.Step
 		}
 		// The policy's own retry may have been created since the operator read the failure.
 		failed := s.Delivery.Before.finalAttempt
@@ -144,20 +148,6 @@ func (s *State) hasSeenPauseState(process int, subscription *Subscription) bool 
 // heldBack reports whether a pause may keep the process from starting handlers of the topic.
 func (s *State) heldBack(process int, subscription *Subscription) bool {
 	return subscription.paused || subscription.pauseChanged > 0 && !s.hasSeenPauseState(process, subscription)
-}
-
-// completedOnce reports whether the group has let later events pass this one, even if it was
-// retried since. In the order by key, a failure does not.
-func (s *State) completedOnce(sub *Subscription, event string) bool {
-	return slices.ContainsFunc(s.Deliveries, func(d *Delivery) bool {
-		if d.Group != sub.Group || d.EventID != event {
-			return false
-		}
-		if sub.ByKey {
-			return !d.holdsKey() || d.retry.givenUp
-		}
-		return d.Terminal() || d.retry.after > 0
-	})
 }
 
 // operatorWrote adds an operator's write to the history. After a replica set fault, it may have

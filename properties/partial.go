@@ -83,13 +83,12 @@ func (s *State) heldByKey(d *Delivery) (freed time.Duration, held bool) {
 	if sub == nil || !sub.ByKey || event == nil {
 		return 0, false
 	}
-	for _, other := range s.Deliveries {
-		earlier := s.EventOf(other.EventID)
-		if other == d || other.Group != d.Group || earlier == nil || earlier.Topic != d.Topic || earlier.orderingKey != event.orderingKey {
+	for _, other := range s.deliveriesOfKey[event.lane()] {
+		if other == d || other.Group != d.Group {
 			continue
 		}
 		// Legacy and stamped events have no guaranteed order, so either may be the head.
-		if !event.First.Before(earlier.First) {
+		if !event.First.Before(s.EventOf(other.EventID).First) {
 			freed, held = max(freed, other.freedKey), held || other.holdsKey()
 		}
 	}
@@ -157,7 +156,7 @@ func (s *State) remainingPartialStates() (all []partialState) {
 	return all
 }
 
-// followUpPolls is how many polls may pass before a missing write that needs no scan is made.
+// followUpPolls is how many polls may pass before a missing write is made, whatever the backlog.
 const followUpPolls = 3
 
 // repairTime is how long the write may be missing once faults have stopped.
@@ -175,18 +174,6 @@ func (s *State) repairTime(p partialState) time.Duration {
 		}
 	}
 	return bound
-}
-
-// scanTime is how long reconciliation may take to reach a delivery. It may have to scan the group's
-// backlog twice, and each poll must advance that scan by at least one delivery.
-func (s *State) scanTime(group string) time.Duration {
-	backlog := 0
-	for _, d := range s.Deliveries {
-		if d.Group == group {
-			backlog++
-		}
-	}
-	return 2 * time.Duration(backlog) * s.paceOf(group).poll
 }
 
 // overdue describes a repair that has come too late or not at all, and otherwise returns "". The

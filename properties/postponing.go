@@ -38,7 +38,7 @@ func snoozed(event *journal.Event) bool {
 
 // currentHandler returns the attempt's latest handler, unless that has postponed it.
 func (s *State) currentHandler(attempt *Attempt) (last *Handler) {
-	for _, h := range s.Handlers {
+	for _, h := range s.handlersOfEvent[attempt.EventID] {
 		if h.DeliveryID == attempt.DeliveryID && h.Number == attempt.Number && !h.postponed {
 			last = h
 		}

@@ -86,5 +86,5 @@ func hashValue(sum digest.Sum, v reflect.Value) digest.Sum {
 	panic(fmt.Sprintf("properties: a %s cannot be compared", v.Type()))
 }
 
-// unhashedFields hold a run's position in its journal, not what happened.
-var unhashedFields = map[string]bool{"Journal": true, "verdict": true, "step": true}
+// unhashedFields hold a run's position in its journal, not what happened, or repeat other fields.
+var unhashedFields = map[string]bool{"Journal": true, "verdict": true, "step": true, "indexes": true}

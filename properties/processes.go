@@ -143,14 +143,6 @@ func stopsConsuming(event *journal.Event) bool {
 	return event.Kind == journal.EngineClosing && len(event.Data.(*journal.Closing).Topics) > 0
 }
 
-func (s *State) endHandlers(process int) {
-	for _, h := range s.Handlers {
-		if h.Process == process {
-			h.Ended = true
-		}
-	}
-}
-
 func (s *State) subscribed(event *journal.Event, subscription *journal.Subscription) {
 	switch stored := s.SubscriptionOf(subscription.Group, subscription.Topic); {
 	case stored == nil:
@@ -225,7 +217,7 @@ func (s *State) handlerStarted(event *journal.Event, attempt *journal.Attempt) {
 	if subscription := s.SubscriptionOf(h.Group, h.Topic); subscription != nil {
 		h.awaited = s.awaitedBySuccessor(subscription, h.Started)
 	}
-	s.Handlers = append(s.Handlers, h)
+	s.addHandler(h)
 }
 
 func (s *State) handler(event *journal.Event) {
@@ -270,8 +262,8 @@ func (s *State) cancelledLate(event *journal.Event) {
 
 // Running returns the handler that the event's task runs, or nil.
 func (s *State) Running(event *journal.Event) *Handler {
-	for _, h := range slices.Backward(s.Handlers) {
-		if h.Task == event.Task && !h.Ended {
+	for _, h := range slices.Backward(s.unendedHandlers) {
+		if h.Task == event.Task {
 			return h
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
@@ -45,7 +44,7 @@ type State struct {
 	stallsKnown bool                     // see readStallsAhead
 	actedOn     map[string]time.Duration // by group: when an operator last acted on it
 	allowances
-	scansInPages  bool     // a poll has not reached all pending deliveries
+	indexes
 	prefixes      []string // of the engines' collections
 	start         time.Time
 	slack         time.Duration // see clock.go
@@ -76,7 +75,7 @@ type State struct {
 
 func newState(j *journal.Journal) *State {
 	return &State{
-		event: &journal.Event{}, Journal: j, Guards: newGuards(storeOf(j)), prefixes: prefixesIn(j),
+		event: &journal.Event{}, Journal: j, Guards: newGuards(storeOf(j)), prefixes: prefixesIn(j), indexes: newIndexes(),
 		events: map[string]*Event{}, inTransaction: map[string]bool{}, uncommitted: map[int][]string{},
 		deliveries: map[string]*Delivery{}, attempts: map[string]*Attempt{}, byDelivery: map[string][]*Attempt{},
 		lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, actedOn: map[string]time.Duration{},
@@ -161,7 +160,7 @@ func (s *State) apply(event *journal.Event) {
 			s.disturb(event.Process, lostLeases)
 		}
 		s.frozen[event.Process] = false
-		s.endHandlers(event.Process)
+		s.endHandlers(func(h *Handler) bool { return h.Process == event.Process })
 		for _, e := range s.enginesOf(event.Process) {
 			e.died = true
 		}
@@ -203,7 +202,6 @@ func (s *State) apply(event *journal.Event) {
 		s.noteTimeout(event, event.Data.(*journal.Remark))
 		remark := *event.Data.(*journal.Remark)
 		s.noDeadlines = s.noDeadlines || remark.Text == protocol.NoDeadlinesRemark
-		s.scansInPages = s.scansInPages || remark == journal.Remark{Text: sizes.Remark, Detail: string(sizes.ReconcilePass)}
 	case journal.StreamFailed:
 		s.disturb(event.Process, lateNotice)
 	case journal.EffectForgotten:
@@ -214,9 +212,8 @@ func (s *State) apply(event *journal.Event) {
 // afterObserve applies the changes that properties must not see while they observe the event.
 func (s *State) afterObserve(event *journal.Event) {
 	if event.Kind == journal.HandlerEnded {
-		if h := s.Running(event); h != nil {
-			h.Ended = true
-		}
+		ended := s.Running(event)
+		s.endHandlers(func(h *Handler) bool { return h == ended })
 	}
 	s.markPostponed(event)
 }

@@ -25,12 +25,17 @@ type progress struct {
 	finished  bool
 }
 
-// publish is the main function of the publisher.
-func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodriver.Clients, progress *progress) error {
+func (w Workload) publisherOptions() engine.Options {
 	options := w.options(0)
 	options.ChangeStreams = engine.ChangeStreamsDisabled
 	options.EventRetention = w.EventRetention
 	options.ExpireUnfinished = w.ExpireUnfinished || w.ExpiringPublishers
+	return options
+}
+
+// publish is the main function of the publisher.
+func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodriver.Clients, progress *progress) error {
+	options := w.publisherOptions()
 	if progress.legacy {
 		options.Store = legacyPublisher{p.Store()}
 		options.Host = w.withSizes(p, unorderedIDs{p.Host().(simulatedHost)})

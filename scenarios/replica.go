@@ -168,6 +168,9 @@ func (r replica) subscribe(
 ) (subscriptions []*engine.Subscription, err error) {
 	for _, topic := range r.topics() {
 		do := topic.Do.task(p.World(), eng)
+		if topic.Crowd.Size() > 0 {
+			do = topic.Crowd.handle(do)
+		}
 		if r.Surge {
 			do = r.surge.handle(eng, do)
 		}

@@ -274,7 +274,7 @@ func (w Workload) World(plan faults.Plan, seed uint64, bug Bug) (*sim.World, err
 	world, err := sim.New(sim.Config{
 		Seed: seed, Plan: plan, Decorate: bug.Decorate, Limit: limit, Script: bug.Script, DecoratePostgres: bug.Postgres,
 		Done: func(w *sim.World) bool { return done(w) }, Through: connect,
-		Version: w.MongoDB, ClientTimeout: w.ClientTimeout, Arriving: bug.Arriving,
+		Version: w.MongoDB, ClientTimeout: w.ClientTimeout, Arriving: bug.Arriving, MaxSteps: w.maxSteps(),
 	})
 	if err != nil {
 		return nil, err

@@ -31,11 +31,12 @@ type sizedHost struct {
 
 func (h sizedHost) Sizes() *sizes.Table { return h.table }
 
-// hostOf returns the process's host. Only a workload with Sizes has their crossings in its journal.
+// hostOf returns the process's host. The journal has the sizes that its work crosses only if the
+// workload has Sizes or RecordsSizes.
 func (w Workload) hostOf(p *sim.Process) host.Host { return w.withSizes(p, p.Host().(simulatedHost)) }
 
 func (w Workload) withSizes(p *sim.Process, inner simulatedHost) host.Host {
-	if len(w.Sizes) == 0 {
+	if len(w.Sizes) == 0 && !w.RecordsSizes {
 		return inner
 	}
 	world := coreworld.Of(p.World())

@@ -117,7 +117,10 @@ func (w Workload) checkLimits() (err error) {
 		limit("OrderingKeys", topic.OrderingKeys, 100_000)
 		limit("Together", topic.Together, 100_000)
 		limit("Publish", topic.Do.Publish, 1000)
-		events += max(1, topic.Events) * max(1, w.Publishers)
+		for _, count := range []int{topic.Crowd.Failed, topic.Crowd.Flowing, topic.Crowd.Retried, topic.Crowd.Delayed} {
+			limit("a count of Crowd", count, 100_000)
+		}
+		events += max(1, topic.Events)*max(1, w.Publishers) + topic.Crowd.Size()
 	}
 	limit("Events × Publishers over all topics", events, 100_000)
 	return err

@@ -82,6 +82,8 @@ type Workload struct {
 	// Sizes shrinks pages, batches and queues of the engines, as in {"audit-page": 2}. Package
 	// internal/protocol/sizes has the names. Default: the sizes of production.
 	Sizes map[string]int
+	// RecordsSizes puts each crossing of a size into the journal, although no size is shrunk.
+	RecordsSizes bool
 	// ClientTimeout limits each database command, unless it goes through the driver, whose timers
 	// are real. Default: none; in a Scenario, RecommendedTimeout.
 	ClientTimeout time.Duration
@@ -224,6 +226,8 @@ type TopicLoad struct {
 	// Stays leaves the topic with the first group when a successor takes over the others.
 	Stays bool
 	Do    Work
+	// Crowd is further work in the topic. Default: none.
+	Crowd Crowd
 }
 
 // OrderingKey returns the ordering key of the event with the number, or "".
@@ -325,6 +329,11 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		publishers[i].legacy, publishers[i].first = i < w.LegacyPublishers, i == 0
 		world.Add(name, func(ctx context.Context, p *sim.Process) error { return w.publish(ctx, p, clients, &publishers[i]) })
 	}
+	nextCrowd := len(w.Topics)
+	if w.CrowdSize() > 0 {
+		nextCrowd = 0
+		world.Add("crowd", func(ctx context.Context, p *sim.Process) error { return w.publishCrowds(ctx, p, &nextCrowd) })
+	}
 	w.addActions(world)
 	ended := &sim.Ended{}
 	deliveredAt := time.Duration(-1)
@@ -345,13 +354,16 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		if a := w.actions; a.extra+len(a.steps) > 0 || a.hasTakenOver {
 			sum = sum.Numbers(int64(a.extra), int64(a.next), int64(len(a.steps))).Flags(a.hasTakenOver)
 		}
+		if w.CrowdSize() > 0 {
+			sum = sum.Numbers(int64(nextCrowd))
+		}
 		if w.Surge {
 			sum = sum.Numbers(int64(w.surge.passed), int64(w.surge.read))
 		}
 		return uint64(sum)
 	})
 	delivered := func() bool {
-		busy := slices.ContainsFunc(publishers, func(p progress) bool { return !p.finished })
+		busy := nextCrowd < len(w.Topics) || slices.ContainsFunc(publishers, func(p progress) bool { return !p.finished })
 		return !busy && !w.operators.busy && !w.actions.isBusy() && w.delivered(world, ended)
 	}
 	if w.Surge {
