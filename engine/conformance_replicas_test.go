@@ -32,10 +32,10 @@ func TestConformanceReplicas(t *testing.T) {
 		}
 		s.until("both", func() bool { s.lock.Lock(); defer s.lock.Unlock(); return opened == 2 })
 		all := s.indexes()
-		s.want("indexes", len(all), 27) // Pulse's 15, and our 12
+		s.want("indexes", len(all), 29) // Pulse's 15, and our 14
 		s.dropIndex("events", "pulse_events_topic_sequence_id")
 		s.dropIndex("history", "pulse_history_dead_locks")
-		s.want("after dropping", len(s.indexes()), 25)
+		s.want("after dropping", len(s.indexes()), 27)
 		s.engine(s.settings("a"))
 		s.want("after the next start", strings.Join(s.indexes(), " "), strings.Join(all, " "))
 	})

@@ -234,7 +234,7 @@ func TestNoCommandExaminesMoreInALargerDatabase(t *testing.T) {
 	}
 	for _, step := range []store.Point{
 		protocol.CollectScan, protocol.EventDelete, protocol.EventKeep, protocol.RetentionAttempts, protocol.RetentionDelivery,
-		protocol.HealthCheck, protocol.KeyScan, protocol.KeyHeads, protocol.AttemptClaim,
+		protocol.HealthCheck, protocol.ReconcileChanges, protocol.KeyHeads, protocol.AttemptClaim,
 	} {
 		if _, ok := large[string(step)]; !ok {
 			t.Errorf("the profiler has not seen %s", step)

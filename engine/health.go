@@ -17,12 +17,24 @@ import (
 )
 
 // Health returns nil if the engine does its work. It fails for the reasons of [Engine.Ready], and
-// for each subscribed topic in which work that should run has not moved for a minute, or for three
-// poll intervals if that is longer. The error is a [*BlockedError] if an ordered topic's head keeps
-// failing, and otherwise a [*StuckError]. A paused topic has no work that should run.
+// for each subscribed topic with a lane that is stuck. A lane is what runs in order: an ordered
+// topic, one ordering key, or one event of an unordered topic. It is stuck if work in it is due and
+// its head has not moved for a minute, or for three poll intervals if that is longer:
 //
-// Alert on Health. It sends up to four small queries for each topic. For a readiness probe use
-// Ready: a topic stands still in all replicas at once.
+//   - No worker takes the head, and no attempt of the topic ends.
+//   - The head keeps failing, or has failed for good and holds its key. An event of an unordered
+//     topic counts only while no later one has succeeded.
+//   - Due events wait for a handler, for a minute beyond the Timeout if the group has set one. With
+//     NoTimeout that is 31 minutes. If nothing waits, a handler counts once it has ignored its
+//     timeout for a minute.
+//   - Due events wait behind a delayed or snoozed head that is not due for another minute.
+//
+// Work that is not due, a backlog that moves and a paused topic are not stuck. In a backlog, Health
+// looks at the hundred lanes that have waited longest, and at the oldest handlers and retries.
+//
+// The error is a [*BlockedError] if an ordered topic's head keeps failing, and otherwise a
+// [*StuckError]. Alert on Health; it sends a few small queries for each topic. For a readiness
+// probe use Ready: a topic stands still in all replicas at once.
 func (e *Engine) Health(ctx context.Context) (err error) {
 	e.process.Host.Enter(func() {
 		err = e.ready(ctx)
@@ -35,8 +47,9 @@ func (e *Engine) Health(ctx context.Context) (err error) {
 
 // Ready returns nil if this process can do its work, and otherwise the reason: it is closing
 // ([ErrClosed]), the database does not answer, a unique index is lost ([*IndexError]), the last
-// poll has failed, or every worker has a stuck handler (see SubscribeOptions.Timeout). It waits for
-// one small query, and suits a readiness probe. A paused topic, a backlog, or a change to any other
+// poll has failed, or every worker has a handler that ignores its cancellation or whose guard has
+// waited for four lock timeouts. It waits for one small query,
+// and suits a readiness probe. A paused topic, a backlog, or a change to any other
 // index does not fail it.
 //
 // The indexes are checked in the background. A call answers from the last check, and starts the
@@ -57,13 +70,16 @@ func (e *Engine) ready(ctx context.Context) error {
 		return ErrClosed
 	}
 	if stuck := e.executor.StuckHandlers(); stuck >= e.options.Workers {
-		return fmt.Errorf("fencepost: all %d workers have handlers that run very long or ignore their cancellation", stuck)
+		return fmt.Errorf("fencepost: all %d workers have handlers that ignore their cancellation or wait for their guard", stuck)
 	}
 	if _, err := e.process.FindOne(ctx, e.process.Commands.HealthCheck()); err != nil {
 		return err
 	}
 	if err := e.indexes.Health(); err != nil {
 		return err
+	}
+	if e.process.Closing {
+		return ErrClosed
 	}
 	return cmp.Or(e.warnOfPulse(ctx), e.poller.LastError())
 }
@@ -88,16 +104,22 @@ func (e *Engine) warnOfPulse(ctx context.Context) error {
 
 // stuckTopics returns an error for each topic that stands still.
 func (e *Engine) stuckTopics(ctx context.Context) (all error) {
-	read := func(query store.Command) (store.Reply, error) { return e.process.Run(ctx, query) }
+	read := func(query store.Command) (store.Reply, error) {
+		if e.process.Closing {
+			return store.Reply{}, ErrClosed
+		}
+		return e.process.Run(ctx, query)
+	}
 	for _, topic := range e.topics.Subscribed() {
 		found, err := inspect.CheckTopic(read, e.process.Commands, topic.Name, topic.Policy.ByKey)
 		switch {
 		case err != nil:
 			return errors.Join(all, err)
-		case found.Failed.ID != "":
+		case found.Cause == inspect.Failing && topic.Policy.Ordered:
+			failed := found.Head.LastFailure()
 			all = errors.Join(all, &BlockedError{
-				Topic: topic.Name, EventID: found.Failed.EventID, Failures: int(found.Failed.Number),
-				LastError: document.Text(found.Failed.Error, "message"), RetryAt: found.Retry.DueAt.Time(),
+				Topic: topic.Name, EventID: failed.EventID, Failures: int(failed.Number),
+				LastError: document.Text(failed.Error, "message"), RetryAt: found.Head.Last.DueAt.Time(),
 			})
 		case found.Reason != "":
 			all = errors.Join(all, &StuckError{

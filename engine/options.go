@@ -87,9 +87,9 @@ type Options struct {
 	// DiscoveryBatch is how many events one scan turns into deliveries. Default 100, at most
 	// 10,000.
 	DiscoveryBatch int
-	// ReconcileBatch is how many pending deliveries recovery checks with one query. A poll sends up
-	// to eight such queries. If more deliveries are pending, it also checks those that have changed
-	// last, up to 20 times as many. Default 25, at most 10,000.
+	// ReconcileBatch is how many pending deliveries each poll checks for what a crash has left half
+	// done. If more are pending, it also checks all that have changed, in pages of 20 times that
+	// size. Default 25, at most 10,000.
 	ReconcileBatch int
 
 	// Logger gets a line when the engine starts and stops, a warning for each failed attempt and

@@ -300,6 +300,7 @@ func TestATakeoverFromAGroupWithAHeldKeyIsRefused(t *testing.T) {
 	})
 }
 
+// Both queues are longer than the page of a poll.
 func TestTheQueueOfAHeldKeyAddsNoCommands(t *testing.T) {
 	commands := func(queued int) (total int) {
 		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
@@ -320,7 +321,7 @@ func TestTheQueueOfAHeldKeyAddsNoCommands(t *testing.T) {
 		})
 		return total
 	}
-	if few, many := commands(2), commands(300); many > few {
+	if few, many := commands(60), commands(900); many > few {
 		t.Errorf("%d commands beside a long queue, and %d beside a short one", many, few)
 	}
 }

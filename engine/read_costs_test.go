@@ -40,7 +40,8 @@ func wantBatchedReads(t *testing.T, batch, published int) func(store.Point, []bs
 	limits := map[store.Point]int{
 		protocol.PublishStamps: published, protocol.DiscoveryLate: 10 * batch,
 		protocol.AttemptScan: 16 * 4, protocol.AttemptRead: 256, // by workers, not by discovery
-		protocol.ReconcileScan: 20 * batch, protocol.ReconcileAttempts: 20 * batch, // the latest changes
+		protocol.ReconcileScan: 20 * batch, protocol.ReconcileAttempts: 20 * batch, // the changes
+		protocol.ReconcileChanges: max(20*batch, published), // in virtual time, all have one date
 	}
 	return func(point store.Point, documents []bson.D) {
 		if n := len(documents) - 1; n > cmp.Or(limits[point], batch) {

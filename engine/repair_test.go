@@ -263,8 +263,8 @@ func TestFailedRetryWriteIsRepairedSoon(t *testing.T) {
 			created = append(created, e.Time)
 		}
 	}
-	if len(created) != events+1 || created[events]-created[events-1] > 4*time.Second {
-		t.Errorf("%d retries were made, the last at %v; want one again with the next poll", len(created), created[len(created)-1])
+	if len(created) != events+1 || created[events]-created[events-1] > 9*time.Second {
+		t.Errorf("%d retries were made, the last at %v; want one again within three polls", len(created), created[len(created)-1])
 	}
 }
 
@@ -698,14 +698,14 @@ func TestDeliveriesFinishedByDeadWorkersAreDeleted(t *testing.T) {
 
 // 20 deliveries wait for their retry. The test counts the batches of two that each pass reads.
 func TestRepairPassResumesWhereTheLastStopped(t *testing.T) {
-	// The first pass runs before anything is published. A pass reads at most 8 batches, which
-	// leaves 2. An empty batch ends the round. One more read checks the new deliveries, once.
-	wantReads(t, faults.Plan{}, []int{1, 9, 3, 8, 3}, 0)
+	// Each pass reads one page. The third also reads the deliveries that have changed, and polls
+	// again since that page was full.
+	wantReads(t, faults.Plan{}, []int{1, 1, 3, 1, 1}, 0)
 	lost := faults.Fault{
 		Kind: faults.LoseCall, Process: "process", Point: string(protocol.ReconcileScan), Position: faults.Before,
 		Occurrence: 4,
 	}
-	wantReads(t, faults.Plan{Faults: []faults.Fault{lost}}, []int{1, 3, 9, 1, 8}, 1)
+	wantReads(t, faults.Plan{Faults: []faults.Fault{lost}}, []int{1, 1, 2, 3, 1}, 1)
 }
 
 func wantReads(t *testing.T, plan faults.Plan, want []int, wantErrors int) {

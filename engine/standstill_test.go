@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -96,6 +97,10 @@ func TestHealthNamesRefusedSuccesses(t *testing.T) {
 					s.publishAll(eng, engine.Message[string]{OrderingKey: fmt.Sprint(n)})
 					s.wait(25 * time.Second)
 				}
+				cause := cause
+				if order.OrderByKey && refused == protocol.AttemptSucceed {
+					cause = `has the ordering key "0" blocked`
+				}
 				s.want("the last error is the refusal", store.HasCode(s.wantStuck(eng, cause).LastError, 13), true)
 				refused = "none"
 				s.wait(3 * time.Minute)
@@ -107,7 +112,7 @@ func TestHealthNamesRefusedSuccesses(t *testing.T) {
 }
 
 func TestHealthNamesATopicInWhichEveryEventFails(t *testing.T) {
-	for _, order := range []engine.SubscribeOptions{concurrent, keyOrdered} {
+	for cause, order := range map[string]engine.SubscribeOptions{"has only failures": concurrent, `key "a" blocked`: keyOrdered} {
 		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 			eng, isDown := s.engine(quietly("billing")), false
 			s.subscribe(eng, order, func(context.Context, engine.Event[string]) error {
@@ -126,7 +131,7 @@ func TestHealthNamesATopicInWhichEveryEventFails(t *testing.T) {
 			for _, data := range []string{"c1", "d1", "e1"} {
 				s.publishAll(eng, keyed(data)...)
 				s.wait(20 * time.Second)
-				s.wantText("Health", s.wantStuck(eng, "has only failures"), ids[0], "the provider is down")
+				s.wantText("Health", s.wantStuck(eng, cause), ids[0], "the provider is down")
 			}
 			isDown = false
 			s.wait(10 * time.Minute)
@@ -135,25 +140,72 @@ func TestHealthNamesATopicInWhichEveryEventFails(t *testing.T) {
 	}
 }
 
-func TestOneFailingEventAmongOthersIsNoStandstill(t *testing.T) {
-	for _, order := range []engine.SubscribeOptions{concurrent, keyOrdered} {
-		for _, work := range []time.Duration{0, 4 * time.Minute} {
-			runInVirtualTime(t, sim.Config{}, func(s *fixture) {
-				eng := s.engine(quietly("billing"))
-				s.subscribe(eng, order, func(ctx context.Context, event engine.Event[string]) error {
-					if event.Data == "a1" {
-						return errors.New("unknown account")
-					}
-					return s.pause(ctx, work)
-				})
-				s.publishAll(eng, keyed("a1", "b1")...)
-				for n := range 30 {
-					s.wait(20 * time.Second)
-					s.wantHealthy(eng, fmt.Sprintf("after %d s beside a handler of %v", 20*n, work))
-				}
-			})
+// failsFirstEvent handles every event but a1, after some work.
+func (s *fixture) failsFirstEvent(work time.Duration) engine.Handler[string] {
+	return func(ctx context.Context, event engine.Event[string]) error {
+		if event.Data == "a1" {
+			return errors.New("unknown account")
 		}
+		return s.pause(ctx, work)
 	}
+}
+
+func TestOneFailingEventOfAnUnorderedTopicIsNoStandstill(t *testing.T) {
+	for _, work := range []time.Duration{0, 4 * time.Minute} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			eng := s.engine(quietly("billing"))
+			s.subscribe(eng, concurrent, s.failsFirstEvent(work))
+			s.publishAll(eng, keyed("a1", "b1")...)
+			for n := range 30 {
+				s.wait(20 * time.Second)
+				s.wantHealthy(eng, fmt.Sprintf("after %d s beside a handler of %v", 20*n, work))
+			}
+		})
+	}
+}
+
+// A key with a long queue has the oldest work, and moves.
+func TestHealthNamesABlockedKeyWhateverOtherKeysDo(t *testing.T) {
+	for cause, head := range map[string]engine.Message[string]{
+		`has the ordering key "a" blocked by event`: {Data: "a1", OrderingKey: "a"},
+		"which is due at": {Data: "later", OrderingKey: "a", Delay: time.Hour},
+	} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			eng := s.engine(quietly("billing"))
+			s.subscribe(eng, keyOrdered, s.failsFirstEvent(time.Second))
+			s.publishAll(eng, slices.Repeat(keyed("b1"), 400)...)
+			s.publishAll(eng, slices.Repeat([]engine.Message[string]{{OrderingKey: "c", Delay: time.Hour}}, 200)...)
+			s.wait(90 * time.Second)
+			s.wantHealthy(eng, "beside a backlog that moves, and reminders")
+			ids := s.publishAll(eng, head, keyed("a2")[0])
+			s.wait(70 * time.Second)
+			s.wantText("Health", s.wantStuck(eng, cause), ids[0])
+		})
+	}
+}
+
+func TestHealthIsNilWhileDelayedEventsRunOnTime(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		eng, seen := s.join(quietly("billing"), unset)
+		for minute := range 20 {
+			s.publishAll(eng, engine.Message[string]{Delay: 10 * time.Minute})
+			s.wait(time.Minute + time.Second)
+			s.wantHealthy(eng, fmt.Sprint("in minute ", minute))
+		}
+		s.want("reminders", seen.count(), 11)
+	})
+}
+
+func TestATopicWithoutAReplicaIsNotBlockedByItsFailedHead(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		eng := s.engine(quietly("billing"))
+		s.subscribe(eng, unset, s.failsFirstEvent(0))
+		s.publishAll(eng, keyed("a1", "a2")...)
+		s.wait(10 * time.Second)
+		s.want("Close", eng.Close(s.ctx), nil)
+		s.wait(2 * time.Minute)
+		s.want("status", s.statusOf("billing").Stuck, "has no replica at work")
+	})
 }
 
 func TestHealthNamesADelayedHeadOnlyIfAnotherEventWaits(t *testing.T) {
@@ -172,7 +224,9 @@ func TestHealthNamesADelayedHeadOnlyIfAnotherEventWaits(t *testing.T) {
 
 func TestHealthNamesASlowHandlerOnlyIfAnotherEventWaitsForIt(t *testing.T) {
 	patient := keyOrdered
-	patient.Timeout = 10 * time.Minute
+	patient.Timeout = 30 * time.Minute // as by default, but chosen
+	unlimited := concurrent
+	unlimited.Timeout = engine.NoTimeout
 	for _, c := range []struct {
 		name    string
 		options engine.SubscribeOptions
@@ -183,6 +237,7 @@ func TestHealthNamesASlowHandlerOnlyIfAnotherEventWaitsForIt(t *testing.T) {
 		{"no free worker", concurrent, []string{"a1", "b1", "c1"}, true},
 		{"two keys", keyOrdered, []string{"a1", "b1"}, false},
 		{"one key", keyOrdered, []string{"a1", "a2"}, true},
+		{"NoTimeout", unlimited, []string{"a1", "b1", "c1"}, false},
 		{"a chosen Timeout", patient, []string{"a1", "a2", "b1", "c1"}, false},
 	} {
 		runInVirtualTime(t, sim.Config{}, func(s *fixture) {

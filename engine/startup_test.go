@@ -201,7 +201,7 @@ func TestReplicasThatStartTogetherCreateEveryIndexOnce(t *testing.T) {
 			}
 		}
 		// with _id_
-		want := map[string]int{"events": 7, "subscriptions": 4, "deliveries": 8, "history": 12}
+		want := map[string]int{"events": 7, "subscriptions": 4, "deliveries": 9, "history": 13}
 		for name, n := range want {
 			reply, err := p.Store().Run(ctx, store.Command{Kind: store.ListIndexes, Collection: "orionjs.pulse." + name})
 			if err != nil || len(reply.Documents) != n {

@@ -47,12 +47,12 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 	defaultStart := asked.OffsetReset == "" && options.Replaces == ""
 	truncated := options.truncatedPolicy(e.options.HistoryRetention)
 	truncated.Keeping = policy.Keeping
-	replica := lifecycle.ReplicaOptions{Keeping: policy.Keeping, Timeout: storedDuration(options.Timeout)}
+	replica := lifecycle.ReplicaOptions{Keeping: policy.Keeping, Timeout: storedTimeout(asked.Timeout)}
 	e.process.Host.Enter(func() {
 		e.listen()
 		s.topic, err = e.topics.Subscribe(ctx, t.name, subscription.Request{
 			Policy: policy, Truncated: truncated, Replaces: options.Replaces, DefaultStart: defaultStart, Replica: replica,
-			MaxConcurrency: options.MaxConcurrency, Timeout: timeout, DefaultTimeout: options.Timeout == lifecycle.DefaultTimeout,
+			MaxConcurrency: options.MaxConcurrency, Timeout: timeout, DefaultTimeout: asked.Timeout == 0,
 			Handler: e.withGuardLimits(timeout, untyped(e, handler)),
 		})
 		if err == nil {

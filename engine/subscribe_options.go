@@ -266,6 +266,14 @@ func storedDuration(d time.Duration) int64 {
 	return max(1, d.Milliseconds())
 }
 
+// storedTimeout is zero if the user has not chosen a Timeout, which Health tells from any value.
+func storedTimeout(asked time.Duration) int64 {
+	if asked == 0 {
+		return 0
+	}
+	return storedDuration(asked)
+}
+
 // adopt copies the stored policy into the options.
 func (o *SubscribeOptions) adopt(p lifecycle.Policy) {
 	o.Version, o.OffsetReset, o.MaxRetries = int(p.Version), OffsetReset(p.OffsetReset), int(p.MaxRetries)

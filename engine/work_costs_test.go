@@ -72,7 +72,8 @@ func TestTopicsThatWaitCostAFewCommandsInEachPoll(t *testing.T) {
 				sum++
 			}
 		}
-		// A poll reads two pages of deliveries with their attempts, and asks what is due.
+		// A poll reads a page of deliveries with their attempts, and asks what is due, what has
+		// changed and what has expired.
 		// Each topic is also audited once a minute, with three commands.
 		if sum > 5*polls+3*topics {
 			t.Errorf("unordered: %v; %d polls cost %v", unordered, polls, commands)

@@ -31,7 +31,7 @@ func (c *Client) Dismiss(ctx context.Context, ref Ref, request Request) (r Resul
 	case now.State == Dismissed:
 		return Result{Unchanged: 1}, nil
 	case now.State != Failed:
-		return r, refused("the delivery's state is %s: only a failed one can be dismissed", now.State)
+		return r, d.refuseState("only a failed one can be dismissed")
 	case ref.Attempt != 0 && ref.Attempt != now.Attempt:
 		return r, refused("the latest attempt is %d, not %d", now.Attempt, ref.Attempt)
 	}

@@ -42,7 +42,7 @@ func (c *Client) Retry(ctx context.Context, ref Ref, request Request) (r Result,
 		ref.Attempt <= d.RetriedAfter && d.RetriedAfter > 0 && !now.State.Retryable():
 		return Result{Unchanged: 1}, nil
 	case !now.State.Retryable() && !now.DueAt.After(d.Now):
-		return r, refused("the delivery's state is %s: it has not failed, and is not due later", now.State)
+		return r, d.refuseState("it has not failed, and is not due later")
 	case ref.Attempt != 0 && ref.Attempt != now.Attempt:
 		return r, refused("the latest attempt is %d, not %d", now.Attempt, ref.Attempt)
 	}
@@ -177,7 +177,7 @@ func (c *Client) retry(
 		r.refuse(historyExpired)
 	}
 	r.Unchanged += missed - gone
-	if s.byKey() {
+	if s.byKey() && len(current) > 0 {
 		current, err = c.headsAmong(ctx, s, current, reply.Time)
 		if err != nil {
 			return err
@@ -189,7 +189,9 @@ func (c *Client) retry(
 // headsAmong returns those of the deliveries that no earlier one of their key precedes. A replica
 // creates the attempts of the others when their turn comes.
 func (c *Client) headsAmong(ctx context.Context, s subscription, deliveries []storedDelivery, asOf bson.Timestamp) ([]storedDelivery, error) {
-	query := c.commandsOf(s.Group).HeadsOf(s.Topic, lifecycle.Map(deliveries, func(d storedDelivery) string { return d.key().Name }))
+	query := c.commandsOf(s.Group).HeadsOf(lifecycle.Map(deliveries, func(d storedDelivery) lifecycle.Delivery {
+		return lifecycle.Delivery{Topic: d.Topic, Key: d.key()}
+	}))
 	query.After = asOf
 	found, err := c.query(ctx, query)
 	heads := lifecycle.DecodeHeads(found).Pending

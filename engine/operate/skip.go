@@ -133,8 +133,8 @@ func (d storedDelivery) checkSkip(ref Ref) error {
 		return refused("the latest attempt is %d, not %d", now.Attempt, ref.Attempt)
 	case now.State == Running:
 		return refused("attempt %d is running; pause the topic, and skip when it has ended", now.Attempt)
-	case now.State == Abandoned || now.State == Pending && !d.waitsInKey():
-		return refused("a replica must recover the delivery first; pause the topic, and keep one running")
+	case d.halfDone() != "":
+		return refused("%s", d.halfDone())
 	}
 	return nil
 }

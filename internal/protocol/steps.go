@@ -77,7 +77,6 @@ const (
 	AttemptRedate  store.Point = "attempt.redate"
 
 	// In a group that orders by key, only the head of each key has an attempt.
-	KeyScan    store.Point = "key.scan"
 	KeyHeads   store.Point = "key.heads"
 	KeyDequeue store.Point = "key.dequeue"
 	KeyYield   store.Point = "key.yield"
@@ -112,6 +111,8 @@ const (
 	ReconcileScan     store.Point = "reconcile.scan"
 	ReconcileDue      store.Point = "reconcile.due"
 	ReconcileAttempts store.Point = "reconcile.attempts"
+	ReconcileChanges  store.Point = "reconcile.changes"
+	ReconcileMark     store.Point = "reconcile.mark"
 
 	LeftoverScan       store.Point = "leftover.scan"
 	LeftoverDeliveries store.Point = "leftover.deliveries"
@@ -195,7 +196,6 @@ var steps = []Step{
 	{AttemptSnooze, true, "an attempt that is due later; a poll finds it"},
 	{AttemptRedate, true, "attempts that are due; a poll finds them"},
 
-	{Point: KeyScan},
 	{Point: KeyHeads},
 	{KeyDequeue, true, "a key whose head has no attempt; reconciliation creates it"},
 	{KeyYield, true, "an attempt that is due later; a poll finds it"},
@@ -230,6 +230,8 @@ var steps = []Step{
 	{Point: ReconcileScan},
 	{Point: ReconcileDue},
 	{Point: ReconcileAttempts},
+	{Point: ReconcileChanges},
+	{ReconcileMark, true, "nothing"},
 
 	{Point: LeftoverScan},
 	{Point: LeftoverDeliveries},
@@ -277,6 +279,13 @@ const Snoozed = "fencepost: snoozed for "
 
 // TimeoutRemark is the remark in which a workload's handler repeats its timeout.
 const TimeoutRemark = "has a timeout of"
+
+// The remarks of a workload around a call of Health. The detail of the first is the group, and that
+// of the second the topics that the result names, with spaces between them.
+const (
+	AsksHealth  = "calls Health for group"
+	HealthNames = "is told by Health of the stuck topics"
+)
 
 // NoDeadlinesRemark is the remark of a simulated store that cannot give up a silent call.
 const NoDeadlinesRemark = "has a store without deadlines"

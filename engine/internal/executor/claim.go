@@ -134,9 +134,5 @@ func (e *Executor) claimOffer(offer *wakeup.Offer, owner string) (x *execution, 
 	if offer.Event.Whole {
 		first.event = &offer.Event
 	}
-	x, err = first.claim(e.Commands.CreateClaimed(e.Host.NewID(), offer.Delivery, offer.Event.Sequence, first.newClaim()))
-	if x == nil {
-		e.maintenance.QueueRepair(offer.Delivery.ID)
-	}
-	return x, err
+	return first.claim(e.Commands.CreateClaimed(e.Host.NewID(), offer.Delivery, offer.Event.Sequence, first.newClaim()))
 }

@@ -46,7 +46,6 @@ func TestFastPathClaim(t *testing.T) {
 			equal(r, "keeps its slot", r.topic.Running == 1, c.runs)
 			equal(r, "counted", r.claims() == 1, c.runs)
 			equal(r, "wakes a worker", r.hasTickets(), !c.runs && c.err == nil)
-			equal(r, "repair", r.queuedRepair(), !c.runs)
 		})
 	}
 }

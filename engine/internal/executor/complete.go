@@ -88,7 +88,6 @@ func (x *execution) complete(why *lifecycle.Failure) (lifecycle.Attempt, error) 
 		case err == nil:
 			return lifecycle.Attempt{}, x.fencedOut(status)
 		case x.Context.Err() != nil || x.Now() >= until:
-			x.maintenance.QueueRepair(x.delivery.ID)
 			return lifecycle.Attempt{}, err
 		}
 		x.Report(err)
@@ -102,7 +101,6 @@ func (x *execution) complete(why *lifecycle.Failure) (lifecycle.Attempt, error) 
 func (x *execution) verify(status string, why *lifecycle.Failure) (lifecycle.Attempt, error) {
 	found, err := x.FindOne(x.Context, x.Commands.VerifyOutcome(x.held(), status))
 	if err != nil {
-		x.maintenance.QueueRepair(x.delivery.ID)
 		return lifecycle.Attempt{}, err
 	}
 	ended := lifecycle.DecodeAttempt(found)

@@ -92,7 +92,6 @@ func TestAnOutcomeIsResentForALockTimeout(t *testing.T) {
 		r.inject(protocol.AttemptSucceed, slices.Repeat([]fault{lostRequest}, 99)...)
 		r.takes(1500*ms+3*time.Second+6*time.Second+20*time.Second+6*roundTrip, func() { r.fails(x.succeed(), errNetwork, "") })
 		equal(r, "reports", len(r.reports), 5)
-		equal(r, "repair", r.queuedRepair(), true)
 	})
 	for _, closed := range []time.Duration{0, time.Second} {
 		with(t, "until Close gives up", unordered, func(r *rig) {
@@ -114,7 +113,6 @@ func TestAnOutcomeIsResentForALockTimeout(t *testing.T) {
 		r.inject(protocol.AttemptFail, lostReply)
 		r.inject(protocol.AttemptVerify, lostRequest)
 		r.fails(r.returned().fail(why), errNetwork, "")
-		equal(r, "repair", r.queuedRepair(), true)
 	})
 	with(t, "but was reaped", unordered, func(r *rig) {
 		r.topic.Policy.Delivery = lifecycle.AtMostOnce
@@ -184,7 +182,7 @@ func TestCompleter(t *testing.T) {
 		before func(*rig)
 		sends  string
 		ended  int64
-		repair bool
+		fails  bool
 	}{
 		"a failed read":    {func(r *rig) { r.inject(protocol.AttemptRead, lostRequest) }, "attempt.read", 0, true},
 		"a failed write":   {func(r *rig) { r.inject(protocol.DeliverySucceed, lostRequest) }, "attempt.read delivery.succeed", 0, true},
@@ -198,8 +196,7 @@ func TestCompleter(t *testing.T) {
 			r.succeedTogether(2, busy)
 			r.sends("attempt.succeed " + c.sends)
 			equal(r, "deliveries ended", r.metric("deliveries.ended"), c.ended)
-			equal(r, "reports", len(r.reports) == 1, c.repair)
-			equal(r, "repair", r.queuedRepair(), c.repair)
+			equal(r, "reports", len(r.reports) == 1, c.fails)
 		})
 	}
 }

@@ -72,20 +72,16 @@ func (e *Executor) completeBatch(batch []completion) error {
 		attempts := lifecycle.Map(batch, func(c completion) lifecycle.Attempt { return c.attempt })
 		reply, err = e.Run(e.Context, e.Commands.SucceedDeliveries(attempts))
 	}
+	if err != nil {
+		return err
+	}
 	for i, c := range batch {
-		if err != nil {
-			e.maintenance.QueueRepair(c.delivery.ID)
-			continue
-		}
 		if int64(i) < reply.Matched { // the reply does not say which ones matched
 			e.Telemetry.DeliveryEnded(e.Context, c.delivery.Topic, lifecycle.Success)
 		}
 		e.maintenance.DeliveryEnded(c.delivery)
 	}
-	if err == nil {
-		err = e.maintenance.Promote(e.Context, lifecycle.Map(batch, func(c completion) lifecycle.Delivery { return c.delivery }))
-	}
-	return err
+	return e.maintenance.Promote(e.Context, lifecycle.Map(batch, func(c completion) lifecycle.Delivery { return c.delivery }))
 }
 
 // readOutcomes fills in the attempts that a batch has ended, since its reply has no documents.

@@ -27,7 +27,6 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 // Most of this package saves round trips, and the invariants hold without that. These tests run an
@@ -183,7 +182,6 @@ func (r *rig) subscribe(name string, unordered bool) *subscription.Topic {
 	}
 	r.topics.Topics = append(r.topics.Topics, topic)
 	r.topics.Filter = lifecycle.NewTopics(lifecycle.Map(r.topics.Topics, func(t *subscription.Topic) string { return t.Name }))
-	r.topics.Unkeyed = r.topics.Filter
 	r.direct(r.Commands.CreateSubscription(name, lifecycle.Subscription{ID: name, Policy: topic.Policy}, 0))
 	return topic
 }
@@ -305,13 +303,6 @@ func (r *rig) takes(want time.Duration, run func()) {
 	began := r.Now()
 	run()
 	equal(r, "duration", r.Now()-began, want)
-}
-
-// queuedRepair reports whether the next pass of maintenance would look at a delivery.
-func (r *rig) queuedRepair() bool {
-	r.sent = nil
-	r.maintenance.Pass(r.Context, nil)
-	return len(r.sentAt(protocol.ReconcileScan)) > 0
 }
 
 // claims is how many claims the hints have counted.

@@ -177,7 +177,7 @@ func TestAStuckHandlerIsCountedUntilItReturns(t *testing.T) {
 			r.Go("worker", func() { _ = x.run() })
 			for i, wait := range []time.Duration{stuckAfter - ms, 2 * ms, time.Minute} {
 				r.sleep(wait)
-				equal(r, "stuck", r.StuckHandlers(), i%2)
+				equal(r, "lost workers", r.StuckHandlers() == 1, i == 1 && timeout > 0)
 				equal(r, "metric", r.metric("handlers.stuck"), int64(i%2))
 			}
 		})

@@ -16,15 +16,18 @@ import (
 const longRunningLeases = 4
 
 // stuckReason says why a handler counts as stuck.
-type stuckReason struct{ label, warning string }
+type stuckReason struct {
+	label, warning string
+	lostWorkers    int // 0 if the handler may well be at work, and otherwise 1
+}
 
 var (
 	longRunning = &stuckReason{
-		"long_running", "fencepost: handler is running very long; bound it with SubscribeOptions.Timeout",
+		"long_running", "fencepost: handler is running very long; bound it with SubscribeOptions.Timeout", 0,
 	}
-	longWaiting         = &stuckReason{"long_running", "fencepost: handler's guard is waiting very long for its store or a claim"}
+	longWaiting         = &stuckReason{"long_running", "fencepost: handler's guard is waiting very long for its store or a claim", 1}
 	ignoresCancellation = &stuckReason{
-		"ignores_cancellation", "fencepost: handler ignores the cancellation of its context, and keeps its worker",
+		"ignores_cancellation", "fencepost: handler ignores the cancellation of its context, and keeps its worker", 1,
 	}
 )
 
@@ -96,18 +99,19 @@ func (w *watchdog) afterCancel() {
 // setStuck updates the counts. With a reason it logs, which yields the turn.
 func (w *watchdog) setStuck(reason *stuckReason) {
 	if w.stuck != nil {
-		w.stuckHandlers--
+		w.stuckHandlers -= w.stuck.lostWorkers
 		w.Telemetry.Stuck(w.Context, w.topic.Name, w.stuck.label, -1)
 	}
 	w.stuck = reason
 	if reason == nil {
 		return
 	}
-	w.stuckHandlers++
+	w.stuckHandlers += reason.lostWorkers
 	w.Telemetry.Stuck(w.Context, w.topic.Name, reason.label, 1)
 	w.Log(slog.LevelWarn, reason.warning, slog.String("topic", w.topic.Name), slog.String("event", w.attempt.EventID),
 		slog.Int64("attempt", w.attempt.Number), slog.Duration("running", (w.Now()-w.started).Round(time.Millisecond)))
 }
 
-// StuckHandlers is how many handlers run very long, or ignore their cancellation.
+// StuckHandlers is how many handlers ignore their cancellation, or have waited very long for
+// their guard.
 func (e *Executor) StuckHandlers() int { return e.stuckHandlers }

@@ -27,6 +27,7 @@ const (
 	IndexEnded     = "fencepost_deliveries_ended"
 	IndexFirst     = "fencepost_history_first"
 	IndexRetries   = "fencepost_history_retries"
+	IndexWaiting   = "fencepost_deliveries_waiting"
 	IndexDue       = "pulse_history_pending_acquisition"
 )
 

@@ -64,7 +64,7 @@ func (c *Commands) UpsertDeliveries(deliveries []Delivery, now, deadline bson.Da
 		fields := bson.D{
 			is("status", ifNull("status", ValueBefore(Pending, deadline))),
 			is("createdAt", ifNull("createdAt", created)),
-			is("updatedAt", ifNull("updatedAt", created)),
+			is("updatedAt", ifNull("updatedAt", "$$NOW")),
 		}
 		for _, field := range delivery.identity() {
 			fields = append(fields, is(field.Key, ifNull(field.Key, literal(field.Value))))
@@ -89,11 +89,11 @@ func (c *Commands) UpsertDeliveries(deliveries []Delivery, now, deadline bson.Da
 func (c *Commands) InsertDeliveries(deliveries []Delivery, now, deadline bson.DateTime) store.Command {
 	insert := func(delivery Delivery) store.Statement {
 		fields := append(delivery.identity(), c.ofGroup, is("eventId", delivery.EventID),
-			isPending, is("createdAt", now), is("updatedAt", now))
+			isPending, is("createdAt", now))
 		if delivery.Key.Ordered {
 			fields = append(fields, is(QueuedKey, delivery.Key.Name))
 		}
-		merged := bson.D{is("$mergeObjects", bson.A{ValueBefore(literal(fields), deadline), "$$ROOT"})}
+		merged := bson.D{is("$mergeObjects", bson.A{ValueBefore(literal(fields), deadline), bson.D{is("updatedAt", "$$NOW")}, "$$ROOT"})}
 		return store.Statement{
 			Filter: bson.D{is("_id", delivery.ID)}, Pipeline: []bson.D{{is("$replaceWith", merged)}},
 			Upsert: true, Multi: true,

@@ -27,7 +27,7 @@ func TestNewDeliveries(t *testing.T) {
 			} {
 				db := newDatabase(t)
 				db.run(create([]Delivery{*delivery}, now-9, now+1))
-				db.holds(commands.Deliveries, open.with(changes))
+				db.holds(commands.Deliveries, open.with(changes).with(doc{"updatedAt": now}))
 			}
 			// The first misses the deadline. The second exists, and only gets what it lacks.
 			done := open.with(doc{"status": "success", "createdAt": now - 50, "updatedAt": now - 40})
@@ -54,7 +54,7 @@ func TestDeliveriesAreCreatedPastADuplicate(t *testing.T) {
 		if _, err := db.insert(c.Collection, other).try(c); !store.IsDuplicateKey(err) {
 			t.Error(err)
 		}
-		db.holds(c.Collection, open, other)
+		db.holds(c.Collection, open.with(doc{"updatedAt": now}), other)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestQueriesOfDeliveries(t *testing.T) {
 			misses: append([]doc{{"_id": "busy"}}, notPending...)},
 		{name: "without order key", command: commands.DeliveriesWithoutOrderKey("topic", 1), base: open.with(doc{"eventSequence": nil}),
 			hits: []doc{{}}, beyond: []doc{{"_id": "c", "eventId": "f"}}, misses: append([]doc{{"eventSequence": stamp(1)}}, notPending...)},
-		{name: "page", command: commands.PendingDeliveries(PendingPage{topics, "d", 1}), base: open,
+		{name: "page", command: commands.PendingDeliveries(PendingPage{Topics: topics, After: "d", Limit: 1}), base: open,
 			hits: []doc{{}}, beyond: []doc{{"_id": "c", "eventId": "f"}}, misses: append([]doc{{"eventId": "d"}}, notPending...)},
 		{name: "among", command: commands.PendingAmong([]string{"d"}), base: open, hits: []doc{{}}, misses: append(otherID, notPending[0])},
 		{name: "of events", command: commands.DeliveriesOfEvents([]string{"e"}), base: open, hits: []doc{{}},

@@ -60,7 +60,7 @@
 //	KeepFailedAttempts    the expiry read       a failure with a TTL: the collector finds it again
 //	KeepFailures          failed                nothing
 //
-// Subscriptions (subscriptions.go, cursors.go, keeping.go, replica.go, gaps.go):
+// Subscriptions (subscriptions.go, cursors.go, keeping.go, replica.go, gaps.go, changes.go):
 //
 //	CreateSubscription    unique             no consumer: the next Subscribe adopts it
 //	RestoreSubscription   unique             nothing
@@ -74,6 +74,7 @@
 //	SwapCursor            expired, the cursor read   nothing
 //	RecordReplica         none               nothing
 //	RecordAudit           the version read   nothing
+//	RecordRepairs         none               nothing
 //	RecordExpiry          none               nothing
 //	RecordGap             none               a gap: a replica of the group reports it
 //	MarkGapReported       the gap read       nothing

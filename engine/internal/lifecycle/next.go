@@ -10,7 +10,7 @@ import (
 
 // NextAttempts finds, for each topic, the attempt that a worker would claim next: that of the head
 // in an ordered topic, and the unclaimed one that is due first in an unordered topic. It reads a
-// few documents for each topic, however many wait.
+// few documents for each topic, however many wait. The result also serves DecodeChecked.
 func (c *Commands) NextAttempts(ordered, unordered []string) store.Command {
 	first := func(as, from, local, foreign string, filter, order, fields bson.D) bson.D {
 		return lookup(as, from, local, foreign, match(filter...), bson.D{is("$sort", order)}, limitOne, bson.D{is("$project", fields)})
@@ -25,7 +25,7 @@ func (c *Commands) NextAttempts(ordered, unordered []string) store.Command {
 			first("next", c.History, "head._id", "deliveryId", bson.D{isPending}, bson.D{is("attempt", int32(-1))}, state),
 			union(c.Subscriptions, of(unordered),
 				first("next", c.History, "topic", "topic", bson.D{c.ofGroup, isPending, is("lockToken", absent)}, byDueDate, state)),
-			{is("$project", append(Ascending("topic", "head", "next"), withNow))},
+			{is("$project", append(Ascending("topic", "head", "next", repairedUntilField), withNow))},
 		},
 	}
 }

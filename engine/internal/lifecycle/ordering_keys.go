@@ -50,18 +50,32 @@ func (k Key) field() bson.D {
 	return bson.D{is(OrderingKey, k.Name)}
 }
 
-// HeadsOf finds the head of each key. The server seeks from key to key in the index, and so reads
-// one document for each, however long its queue is. It does that only for a sort like the index's,
-// followed by a group that takes nothing but the first document.
-func (c *Commands) HeadsOf(topic string, keys []string) store.Command {
-	return store.Command{
-		Point: protocol.KeyHeads, Kind: store.Aggregate, Collection: c.Deliveries, Hint: IndexKeys,
-		Pipeline: []bson.D{
-			match(c.ofGroup, is("topic", topic), in(QueuedKey, keys)),
+// TopicsPerCommand bounds the stages of a pipeline that has one for each topic. Atlas's smallest
+// clusters allow 50.
+const TopicsPerCommand = 40
+
+// HeadsOf finds the head of each delivery's key, in up to TopicsPerCommand topics. The server seeks
+// from key to key in the index, and so reads one document for each, however long its queue is. It
+// does that only for a sort like the index's, followed by a group that takes nothing but the first
+// document.
+func (c *Commands) HeadsOf(deliveries []Delivery) store.Command {
+	var pipeline []bson.D
+	for i, ofTopic := range GroupBy(deliveries, func(d Delivery) string { return d.Topic }) {
+		keys := Map(ofTopic, func(d Delivery) string { return d.Key.Name })
+		slices.Sort(keys)
+		stages := []bson.D{
+			match(c.ofGroup, is("topic", ofTopic[0].Topic), in(QueuedKey, slices.Compact(keys))),
 			{is("$sort", append(Ascending(QueuedKey), byOrderKey...))},
 			{is("$group", bson.D{is("_id", "$"+QueuedKey), is("head", bson.D{is("$first", "$$ROOT")})})},
-			{is("$addFields", bson.D{withNow})},
-		},
+		}
+		if i > 0 {
+			stages = []bson.D{union(c.Deliveries, stages...)}
+		}
+		pipeline = append(pipeline, stages...)
+	}
+	return store.Command{
+		Point: protocol.KeyHeads, Kind: store.Aggregate, Collection: c.Deliveries, Hint: IndexKeys,
+		Pipeline: append(pipeline, bson.D{is("$addFields", bson.D{withNow})}),
 	}
 }
 
@@ -97,22 +111,6 @@ func (c *Commands) Dequeue(finished []Delivery) store.Command {
 	return store.Command{
 		Point: protocol.KeyDequeue, Kind: store.Update, Collection: c.Deliveries,
 		Statements: Map(finished, dequeue), Unordered: true, Hint: indexID,
-	}
-}
-
-// entriesPerKey bounds the index entries that QueuedKeys reads for each key that it asks for.
-const entriesPerKey = 100
-
-// QueuedKeys finds up to limit keys that have a queue, from the given one on, each as its "_id". It
-// reads only a bounded part of the index, so long queues make it return fewer.
-func (c *Commands) QueuedKeys(topic, from string, limit int) store.Command {
-	return store.Command{
-		Point: protocol.KeyScan, Kind: store.Aggregate, Collection: c.Deliveries, Hint: IndexKeys,
-		Pipeline: []bson.D{
-			match(c.ofGroup, is("topic", topic), is(QueuedKey, bson.D{is("$gte", from)})),
-			{is("$sort", Ascending(QueuedKey))}, {is("$limit", int64(entriesPerKey*limit))},
-			{is("$group", bson.D{is("_id", "$"+QueuedKey)})}, {is("$sort", byID)}, {is("$limit", int64(limit))},
-		},
 	}
 }
 

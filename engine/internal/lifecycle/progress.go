@@ -8,23 +8,28 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// The queries of package inspect. Each reads a few documents, however many wait.
+// The queries of package inspect. Each reads a bounded number of documents, however many wait.
 
-// MaxHeldKeys is how many failures Progress lists.
-const MaxHeldKeys = 10
+const (
+	// MaxHeldKeys is how many failures Progress lists.
+	MaxHeldKeys = 10
+	// MaxSuspects is how many documents each query for lanes that may be stuck returns. It takes
+	// the oldest, and what is stuck soon becomes the oldest.
+	MaxSuspects = 100
+)
 
 // Progress is what shows whether a group's work on a topic moves. A zero document does not exist.
 type Progress struct {
 	Subscription
-	Now       bson.DateTime
-	Pending   []Delivery // the first two in the topic's order
-	Succeeded Delivery   // the latest
-	Furthest  Delivery   // the last in the topic's order that has succeeded
-	Failed    []Delivery // the earliest, if the group orders by key
-	Leased    Attempt    // the one that has started first
-	Next      Attempt    // the unclaimed one that is due first
-	Ended     Attempt    // the one that was due last
-	Handled   Attempt    // the successful one that was due last
+	Now      bson.DateTime
+	Head     Delivery   // the first pending one in the topic's order
+	Tail     Delivery   // the last pending one
+	Furthest Delivery   // the last in that order that has succeeded
+	Failed   []Delivery // the earliest, if the group orders by key
+	Leased   []Attempt  // those that have started first
+	Retries  []Attempt  // the oldest pending ones, if the group orders by key
+	Next     Attempt    // the unclaimed one that is due first
+	Ended    Attempt    // the one that has ended last
 }
 
 // FindProgress is the query for Progress.
@@ -36,17 +41,17 @@ func (c *Commands) FindProgress(topic string, byKey bool) store.Command {
 	latest := func(field string) bson.D { return bson.D{is(field, int32(-1))} }
 	pipeline := []bson.D{
 		match(c.ofGroup, is("topic", topic)), {is("$addFields", bson.D{withNow})},
-		first("pending", c.Deliveries, 2, byOrderKey, isPending),
-		first("succeeded", c.Deliveries, 1, latest("updatedAt"), is("status", Success), is("expiresAt", absent)),
+		first("head", c.Deliveries, 1, byOrderKey, isPending),
+		first("tail", c.Deliveries, 1, latest("eventSequence"), isPending),
 		first("furthest", c.Deliveries, 1, latest("eventSequence"), is("status", Success)),
-		first("leased", c.History, 1, Ascending("startedAt"), isPending, is("lockToken", bson.D{is("$gt", "")})),
+		first("leased", c.History, MaxSuspects, Ascending("startedAt"), isPending, is("lockToken", bson.D{is("$gt", "")})),
 		first("next", c.History, 1, byDueDate, isPending, is("lockToken", absent)),
-		first("ended", c.History, 1, latest("nextAttemptAt"), hasEnded, reached("nextAttemptAt")),
-		first("handled", c.History, 1, latest("nextAttemptAt"), is("status", Success)),
+		first("ended", c.History, 1, latest("endedAt"), is("endedAt", present), reached("endedAt")),
 	}
 	if byKey {
 		pipeline = append(pipeline,
-			first("failed", c.Deliveries, MaxHeldKeys, Ascending("updatedAt"), is("status", Error), is("expiresAt", Never)))
+			first("failed", c.Deliveries, MaxHeldKeys, Ascending("updatedAt"), is("status", Error), is("expiresAt", Never)),
+			first("retries", c.History, MaxSuspects, byID, isPending, IsLaterAttempt[0]))
 	}
 	return store.Command{Point: protocol.HealthCheck, Kind: store.Aggregate, Collection: c.Subscriptions, Pipeline: pipeline}
 }
@@ -55,23 +60,30 @@ func (c *Commands) FindProgress(topic string, byKey bool) store.Command {
 func DecodeProgress(found bson.D) Progress {
 	return Progress{
 		Subscription: DecodeSubscription(found), Now: DecodeNow(found),
-		Pending: DecodeDeliveries(joined(found, "pending")), Failed: DecodeDeliveries(joined(found, "failed")),
-		Succeeded: DecodeDelivery(firstJoined(found, "succeeded")), Leased: DecodeAttempt(firstJoined(found, "leased")),
-		Next: DecodeAttempt(firstJoined(found, "next")), Ended: DecodeAttempt(firstJoined(found, "ended")),
-		Furthest: DecodeDelivery(firstJoined(found, "furthest")), Handled: DecodeAttempt(firstJoined(found, "handled")),
+		Head: DecodeDelivery(firstJoined(found, "head")), Furthest: DecodeDelivery(firstJoined(found, "furthest")),
+		Tail: DecodeDelivery(firstJoined(found, "tail")), Failed: DecodeDeliveries(joined(found, "failed")),
+		Leased:  DecodeAttempts(joined(found, "leased")),
+		Retries: DecodeAttempts(joined(found, "retries")),
+		Next:    DecodeAttempt(firstJoined(found, "next")), Ended: DecodeAttempt(firstJoined(found, "ended")),
 	}
 }
 
-// FrontOfKey finds the first two deliveries in the queue of an ordering key.
-func (c *Commands) FrontOfKey(topic string, key Key) store.Command {
+// Overdue finds the pending deliveries that have existed and been due since a date, except those of
+// some ordering keys. It takes the oldest of the delayed ones, and the oldest of the others.
+func (c *Commands) Overdue(topic string, since bson.DateTime, exceptKeys []string) store.Command {
+	oldest := func(notBefore any, order string) []bson.D {
+		filter := append(c.PendingIn(topic), is("notBefore", notBefore))
+		if len(exceptKeys) > 0 {
+			filter = append(filter, is(QueuedKey, bson.D{is("$nin", array(exceptKeys))}))
+		}
+		return []bson.D{match(filter...), {is("$sort", Ascending(order))}, {is("$limit", int64(MaxSuspects))}}
+	}
 	return store.Command{
-		Point: protocol.HealthCheck, Kind: store.Find, Collection: c.Deliveries, Hint: IndexKeys,
-		Filter: bson.D{c.ofGroup, is("topic", topic), is(QueuedKey, key.Name)}, Sort: byOrderKey, Limit: 2,
+		Point: protocol.HealthCheck, Kind: store.Aggregate, Collection: c.Deliveries, Hint: IndexWaiting,
+		Pipeline: append(oldest(absent, "eventSequence"),
+			union(c.Deliveries, oldest(bson.D{is("$lte", since)}, "notBefore")...), match(is("createdAt", bson.D{is("$lte", since)}))),
 	}
 }
-
-// maxUntried bounds the deliveries without an outcome that FirstTried passes over.
-const maxUntried = 100
 
 // FirstTried finds the first pending delivery after an order key that has an ended attempt.
 func (c *Commands) FirstTried(topic string, after bson.Timestamp) store.Command {
@@ -79,16 +91,50 @@ func (c *Commands) FirstTried(topic string, after bson.Timestamp) store.Command 
 		Point: protocol.HealthCheck, Kind: store.Aggregate, Collection: c.Deliveries, Hint: IndexHead,
 		Pipeline: []bson.D{
 			match(append(c.PendingIn(topic), is("eventSequence", bson.D{is("$gt", after)}))...),
-			{is("$sort", byOrderKey)}, {is("$limit", int32(maxUntried))},
-			lookup("attempt", c.History, "_id", "deliveryId", bson.D{is("$sort", Ascending("attempt"))}, limitOne),
-			match(is("attempt.status", hasEnded.Value)), limitOne,
+			{is("$sort", byOrderKey)}, {is("$limit", int32(MaxSuspects))},
+			c.attemptsOfDelivery("first", 1, 1), match(is("first.status", hasEnded.Value)), limitOne,
 		},
 	}
 }
 
-// DecodeTried decodes the result of FirstTried: the delivery, and its first attempt.
-func DecodeTried(found bson.D) (Delivery, Attempt) {
-	return DecodeDelivery(found), DecodeAttempt(firstJoined(found, "attempt"))
+// attemptsOfDelivery is the stage that joins a delivery's first attempts, or its last for the
+// direction -1.
+func (c *Commands) attemptsOfDelivery(as string, direction, limit int32) bson.D {
+	return lookup(as, c.History, "_id", "deliveryId", bson.D{is("$sort", bson.D{is("attempt", direction)})}, bson.D{is("$limit", limit)})
+}
+
+// Head is a pending delivery with the attempts that show how it moves. A zero one does not exist.
+type Head struct {
+	Delivery
+	First, Previous, Last Attempt
+}
+
+// LastFailure returns the head's latest attempt that has failed, unless a success has followed it.
+func (h Head) LastFailure() Attempt {
+	switch {
+	case h.Last.Status == Error:
+		return h.Last
+	case h.Last.Status == Pending && h.Previous.Status == Error:
+		return h.Previous
+	}
+	return Attempt{}
+}
+
+// FindHeads is the query for the Head of each delivery that is still pending, in the topic's order.
+func (c *Commands) FindHeads(ids []string) store.Command {
+	return store.Command{
+		Point: protocol.HealthCheck, Kind: store.Aggregate, Collection: c.Deliveries, Hint: indexID,
+		Pipeline: []bson.D{
+			match(in("_id", ids), isPending), {is("$sort", byOrderKey)},
+			c.attemptsOfDelivery("first", 1, 1), c.attemptsOfDelivery("last", -1, 2),
+		},
+	}
+}
+
+// DecodeHead decodes one result of FindHeads.
+func DecodeHead(found bson.D) Head {
+	last := append(DecodeAttempts(joined(found, "last")), Attempt{}, Attempt{})
+	return Head{Delivery: DecodeDelivery(found), First: DecodeAttempt(firstJoined(found, "first")), Last: last[0], Previous: last[1]}
 }
 
 // joined returns the documents that a lookup has stored in a field.
@@ -110,12 +156,17 @@ func firstJoined(found bson.D, field string) bson.D {
 // maxAhead bounds the events after a cursor whose deliveries FirstUndiscovered looks up.
 const maxAhead = 20_000
 
-// FirstUndiscovered finds the first stamped event after the group's cursor that lacks its delivery.
-func (c *Commands) FirstUndiscovered(s Subscription) store.Command {
+// FirstUndiscovered finds the first stamped event that lacks its delivery, after the group's cursor
+// and its last pending delivery. The cursor trails discovery, by any number of events.
+func (c *Commands) FirstUndiscovered(s Progress) store.Command {
+	from := s.Cursor
+	if s.Tail.OrderKey.After(from.Sequence) {
+		from = Position{Sequence: s.Tail.OrderKey, EventID: s.Tail.EventID}
+	}
 	skipped := Map(s.Skipped, func(event Position) string { return event.EventID })
 	return store.Command{
 		Point: protocol.HealthCheck, Kind: store.Aggregate, Collection: c.Events,
-		Pipeline: append(stampedFeed.page(stampedFeed.after(s.Topic, s.Cursor), eventMetadata, maxAhead),
+		Pipeline: append(stampedFeed.page(stampedFeed.after(s.Topic, from), eventMetadata, maxAhead),
 			match(is("_id", bson.D{is("$nin", array(skipped))})),
 			lookup("deliveries", c.Deliveries, "_id", "eventId", match(c.ofGroup)),
 			match(is("deliveries", bson.D{is("$size", int32(0))})), limitOne),

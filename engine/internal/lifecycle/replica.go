@@ -14,7 +14,7 @@ import (
 type ReplicaOptions struct {
 	Keeping
 	// Timeout is that of a handler in the replica that has subscribed last: in milliseconds,
-	// negative for none, and zero if no replica has stored it.
+	// negative for none, and zero for the default.
 	Timeout int64
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -16,21 +15,39 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// Start creates the attempts of deliveries that have none to run, and returns how many. If now is
-// zero, it dates each attempt like its delivery. In a topic that is ordered by key, it starts only
-// those that are the heads of their keys, and dates their attempts by the database's clock.
-func (m *Maintenance) Start(ctx context.Context, topic *subscription.Topic, deliveries []lifecycle.Delivery,
-	now bson.DateTime) (created int, err error) {
-	if !topic.Policy.ByKey {
-		return m.createFirstAttempts(ctx, topic, deliveries, now)
+// Start creates the first attempts of a topic's new deliveries, dated now. In a topic that is
+// ordered by key, it starts only those that are the heads of their keys.
+func (m *Maintenance) Start(ctx context.Context, deliveries []lifecycle.Delivery, now bson.DateTime) error {
+	startable, err := m.startable(ctx, deliveries)
+	if len(startable.Pending) > 0 {
+		_, err = m.createAttempts(ctx, startable.Pending, now, startable.Now)
 	}
-	heads, err := m.headsOf(ctx, topic, keysOf(deliveries))
-	if err != nil {
-		return 0, err
+	return err
+}
+
+// createAttempts starts deliveries of one topic, and returns how many attempts it has created. It
+// does not ask which exist, since hardly any do, and the unique index refuses those. The attempts
+// are dated now, or like their deliveries if that is zero. A key's head was not due before it was
+// found to be one, at headsAt.
+func (m *Maintenance) createAttempts(ctx context.Context, deliveries []lifecycle.Delivery, now, headsAt bson.DateTime) (
+	created int, err error) {
+	if deliveries[0].Key.Ordered {
+		now = headsAt
 	}
-	own := lifecycle.DeliveryIDs(deliveries)
-	heads.Pending = slices.DeleteFunc(heads.Pending, func(head lifecycle.Delivery) bool { return !slices.Contains(own, head.ID) })
-	return m.startHeads(ctx, topic, heads)
+	var first []lifecycle.Delivery
+	for _, delivery := range deliveries {
+		if delivery.RetriedAfter == 0 {
+			first = append(first, delivery)
+			continue
+		}
+		retried, retryErr := m.completeOperatorRetry(ctx, delivery)
+		if retried {
+			created++
+		}
+		err = errors.Join(err, retryErr)
+	}
+	inserted, insertErr := m.createFirstAttempts(ctx, m.topics.Find(deliveries[0].Topic), first, now)
+	return created + inserted, errors.Join(err, insertErr)
 }
 
 // createFirstAttempts wakes the workers when the attempts are due. It accepts duplicates.
@@ -50,12 +67,9 @@ func (m *Maintenance) createFirstAttempts(ctx context.Context, topic *subscripti
 		}
 	}
 	m.workerHints.Claimable(topic, due)
-	switch {
-	case store.IsDuplicateKey(err): // another process was faster, and may have left the topic to this one
+	if store.IsDuplicateKey(err) { // another process was faster, and may have left the topic to this one
 		m.workerHints.Wake(topic)
 		return created, nil
-	case err != nil:
-		m.QueueRepair(lifecycle.DeliveryIDs(deliveries)...)
 	}
 	return created, err
 }
@@ -69,11 +83,6 @@ func (m *Maintenance) AfterSuccess(ctx context.Context, attempt lifecycle.Attemp
 // and reconciliation all call it. It reads the policy again, so that a replica with an older
 // configuration follows the newer one.
 func (m *Maintenance) AfterFailure(ctx context.Context, delivery lifecycle.Delivery, failed lifecycle.Attempt) (changed bool, err error) {
-	defer func() {
-		if err != nil {
-			m.QueueRepair(delivery.ID)
-		}
-	}()
 	topic := m.topics.Find(failed.Topic)
 	if err := m.topics.Refresh(ctx, topic); err != nil {
 		return false, err

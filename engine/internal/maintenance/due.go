@@ -9,13 +9,14 @@ import (
 )
 
 // wakeDue wakes the workers for the topics in which they can claim. One query covers all topics
-// that may have a waiting attempt, so one that is due tomorrow costs no claim today.
-func (m *Maintenance) wakeDue(ctx context.Context, found findings) error {
+// that may have a waiting attempt, so one that is due tomorrow costs no claim today. It also
+// returns how far their changes have been checked.
+func (m *Maintenance) wakeDue(ctx context.Context, found findings) (lifecycle.Checked, error) {
 	topics := slices.DeleteFunc(m.topics.Subscribed(), func(topic *subscription.Topic) bool {
-		return topic.Paused || !found.partial && !slices.Contains(found.waiting, topic.Name)
+		return !found.partial && (topic.Paused || !slices.Contains(found.waiting, topic.Name))
 	})
 	if len(topics) == 0 {
-		return nil
+		return lifecycle.Checked{}, nil
 	}
 	var ordered, unordered []string
 	for _, topic := range topics {
@@ -28,9 +29,9 @@ func (m *Maintenance) wakeDue(ctx context.Context, found findings) error {
 	reply, err := m.Run(ctx, m.Commands.NextAttempts(ordered, unordered))
 	idle := lifecycle.DecodeIdleTopics(reply.Documents)
 	for _, topic := range topics {
-		if !idle[topic.Name] { // also after an error
+		if !idle[topic.Name] && !topic.Paused { // also after an error
 			m.workerHints.Wake(topic)
 		}
 	}
-	return err
+	return lifecycle.DecodeChecked(reply.Documents), err
 }

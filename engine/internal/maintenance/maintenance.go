@@ -2,8 +2,9 @@
 //
 //	maintenance.go Pass, whose steps are reconcile, reap and sweep
 //	deliveries.go  what follows an attempt: a retry, or the end of the delivery
-//	reconcile.go   completes deliveries whose worker died between two writes
-//	recent.go      finds those first, if many deliveries wait
+//	repair.go      completes deliveries whose worker died between two writes
+//	scan.go        finds those among the pending deliveries
+//	changes.go     finds them by their dates, if many deliveries wait
 //	due.go         wakes the workers for the topics in which an attempt is due
 //	reap.go        ends attempts whose lease has expired, and leftover attempts
 //	keys.go        gives the head of each ordering key its attempt
@@ -13,7 +14,7 @@ package maintenance
 
 import (
 	"context"
-	"slices"
+	"errors"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
@@ -30,11 +31,9 @@ type Maintenance struct {
 	workerHints *wakeup.Workers
 	pollerHints *wakeup.Poller
 
-	repairQueue []string // deliveries that this process may have left incomplete
-	round       round
-	recent      map[string]bool // the IDs that repairRecent saw last, and whether it has checked them
-	sweptTo     string          // the attempt ID after which the next sweep continues
-	nextSweep   time.Duration   // monotonic
+	round     round
+	sweptTo   string        // the attempt ID after which the next sweep continues
+	nextSweep time.Duration // monotonic
 }
 
 // New returns the maintenance of the registry's topics.
@@ -59,38 +58,21 @@ func (m *Maintenance) Pass(ctx context.Context, pending []lifecycle.Delivery) (m
 // reconcile makes the write that each incomplete delivery is missing, and wakes the workers for the
 // attempts that are due.
 func (m *Maintenance) reconcile(ctx context.Context, pending []lifecycle.Delivery) (found findings, more bool) {
-	resumed := m.round.inProgress()
-	if !resumed {
-		m.round.begin(len(m.topics.Subscribed()))
-	}
-	found, err := m.repairPages(ctx, pending)
-	m.Report(err)
-
-	ofKeys, keysErr := m.repairKeys(ctx)
-	m.Report(keysErr)
-	found = found.merge(ofKeys)
-
-	// The scan of a backlog spans many passes. A crash of just now should not wait for its end.
-	found.partial = found.partial || resumed
+	found, err := m.repairPage(ctx, pending)
+	checked, dueErr := m.wakeDue(ctx, found)
+	err = errors.Join(err, dueErr)
 	if found.partial {
-		recent, err := m.repairRecent(ctx)
-		m.Report(err)
-		found = found.merge(recent)
-	} else {
-		m.recent = nil
+		ofChanges, changesErr := m.repairChanges(ctx, checked)
+		found = found.merge(ofChanges)
+		err = errors.Join(err, changesErr)
 	}
-
-	m.Report(m.wakeDue(ctx, found))
-	return found, found.repaired || (err == nil && m.isFinishingTakeover(pending))
-}
-
-// isFinishingTakeover reports whether the first scan of a topic is in the middle of inherited
-// deliveries. A takeover leaves it to that scan to create their attempts. If a restart has
-// interrupted it, the scan must not pause at the deliveries that already have theirs.
-func (m *Maintenance) isFinishingTakeover(pending []lifecycle.Delivery) bool {
-	isFirstScan := m.round.scanned < len(m.topics.Subscribed())
-	isInherited := func(d lifecycle.Delivery) bool { return d.InheritedAt != 0 }
-	return m.round.inProgress() && isFirstScan && slices.ContainsFunc(pending, isInherited)
+	if found.undated && err == nil { // a whole round gives each topic its date
+		var further findings
+		further, err = m.hurry(ctx)
+		found = found.merge(further)
+	}
+	m.Report(err)
+	return found, found.repaired || (err == nil && (found.behind || (found.undated && m.round.inProgress())))
 }
 
 // reap fails the attempts of lost workers, and creates their retries. It asks for expired leases

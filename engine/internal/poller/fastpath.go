@@ -65,6 +65,5 @@ func (p *port) offer(events []lifecycle.Event, created []lifecycle.Delivery) err
 	p.workerHints.FreeSlots(p.topic, len(created)-offered)
 	// Cluster time may be far ahead of real time.
 	now := min(bson.DateTime(events[0].Sequence.T)*1000, bson.NewDateTimeFromTime(p.Host.Now()))
-	_, err := p.maintenance.Start(p.Context, p.topic, created[offered:], now)
-	return err
+	return p.maintenance.Start(p.Context, created[offered:], now)
 }

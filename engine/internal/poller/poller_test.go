@@ -2,7 +2,6 @@ package poller
 
 import (
 	"context"
-	"reflect"
 	"testing"
 	"time"
 
@@ -80,22 +79,6 @@ func TestOnlyLateUnmarkedEventsAreQueuedForMarking(t *testing.T) {
 		if p.noteIfLate(c.event, bson.Timestamp{T: 20}); len(p.lateEvents) > 0 != c.want || p.hints.ScanNow != c.want {
 			t.Errorf("%+v: queued %v; scans: %v", c, p.lateEvents, p.hints.ScanNow)
 		}
-	}
-}
-
-func TestUnknownOutcomeQueuesDeliveriesForRepair(t *testing.T) {
-	p := newPoller(process.Config{Store: processtest.Store(processtest.Unreachable), ReconcileBatch: 2, DiscoveryBatch: 2})
-	if _, err := p.createDeliveries(p.Commands.UpsertDeliveries, make([]lifecycle.Event, 1), 0, 0); err == nil {
-		t.Fatal("there is no error")
-	}
-	var commands []store.Command
-	p.Store = processtest.Store(func(command store.Command) (store.Reply, error) {
-		commands = append(commands, command)
-		return store.Reply{}, nil
-	})
-	p.maintenance.Pass(t.Context(), nil)
-	if want := p.Commands.PendingAmong([]string{"id"}); !reflect.DeepEqual(commands[0], want) {
-		t.Errorf("maintenance begins with %+v, want %+v", commands[0], want)
 	}
 }
 

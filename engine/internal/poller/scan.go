@@ -83,11 +83,8 @@ func (p *Poller) endScan(s *scan, found []lifecycle.Event) (err error) {
 	return nil
 }
 
-// topicsPerCommand bounds the stages of one pipeline. Atlas's smallest clusters allow 50.
-const topicsPerCommand = 40
-
 func (p *Poller) scanEachTopic(query lifecycle.Scan) (events []lifecycle.Event, err error) {
-	for topics := range sizes.Chunk(p.Sizes, sizes.ScanTopics, topicsPerCommand, query.Topics) {
+	for topics := range sizes.Chunk(p.Sizes, sizes.ScanTopics, lifecycle.TopicsPerCommand, query.Topics) {
 		found, err := p.readEvents(p.Commands.ScanEachTopic(query.Legacy, topics, p.topics.ScanPage()), p.clock.Time)
 		if err != nil {
 			return nil, err

@@ -72,6 +72,10 @@ var (
 			Name: lifecycle.IndexKeys, Keys: keys("consumerGroup", "topic", lifecycle.QueuedKey, "eventSequence", "eventId"),
 			Partial: bson.D{is(lifecycle.QueuedKey, bson.D{is("$exists", true)})},
 		},
+		{ // finds the deliveries that have been due longest, apart from the delayed ones
+			Name: lifecycle.IndexWaiting, Keys: keys("consumerGroup", "topic", "notBefore", "eventSequence", lifecycle.QueuedKey),
+			Partial: pendingOnly,
+		},
 		{Name: "pulse_deliveries_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}
 	historyIndexes = []store.Index{
@@ -96,6 +100,10 @@ var (
 		{ // finds the attempts that share an ordering key
 			Name: "fencepost_history_keys", Keys: keys("consumerGroup", "topic", lifecycle.OrderingKey),
 			Partial: bson.D{pendingOnly[0], is(lifecycle.OrderingKey, bson.D{is("$exists", true)})},
+		},
+		{ // finds attempts by when they have ended
+			Name: "fencepost_history_ended", Keys: keys("consumerGroup", "topic", "endedAt"),
+			Partial: bson.D{is("endedAt", bson.D{is("$exists", true)})},
 		},
 		{Name: "pulse_history_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}

@@ -24,9 +24,8 @@ type Registry struct {
 	// OnNewOptions is called when a subscription has got another policy, or its first.
 	OnNewOptions func()
 
-	Topics  []*Topic         // in the order of their first subscription
-	Filter  lifecycle.Topics // matches the subscribed topics
-	Unkeyed lifecycle.Topics // matches those that are not ordered by key
+	Topics []*Topic         // in the order of their first subscription
+	Filter lifecycle.Topics // matches the subscribed topics
 
 	// Each loop has its own rotation. With a shared one, a loop could always begin at the same
 	// topic.
@@ -150,7 +149,6 @@ func (r *Registry) Unsubscribe(topic *Topic) { r.setSubscribed(topic, false) }
 func (r *Registry) setSubscribed(topic *Topic, subscribed bool) {
 	topic.Subscribed = subscribed
 	r.Filter = filterOf(r.Subscribed())
-	r.Unkeyed = filterOf(slices.DeleteFunc(r.Subscribed(), func(topic *Topic) bool { return topic.Policy.ByKey }))
 }
 
 func filterOf(topics []*Topic) lifecycle.Topics {

@@ -54,7 +54,7 @@ type Scans struct {
 	QuietUntil    time.Duration  // the topic is only probed until this time
 	LegacyScanned bool           // legacy events were scanned since Subscribe
 	LegacyBlocked bool           // a legacy scan found the discovery lease taken
-	NextKey       string         // where reconciliation continues, if the topic is ordered by key
+	RepairedUntil bson.DateTime  // a scan has checked all deliveries that had changed by then
 	Auditing      bool           // the topic is queued for the audit
 }
 

@@ -37,15 +37,13 @@ var (
 var (
 	ReconcilePage = define("reconcile-page")
 	ReconcilePass = define("reconcile-pass")
-	RepairQueue   = define("repair-queue")
-	RepairBatch   = define("repair-batch")
 	RecentChanges = define("recent-changes")
 	RecentTopics  = define("recent-topics")
 	ReapBatch     = define("reap-batch")
 	LeftoverPage  = define("leftover-page")
 	ExpiryPage    = define("expiry-page")
 	ProtectPage   = define("protect-page")
-	KeyPage       = define("key-page")
+	KeyTopics     = define("key-topics")
 	CollectPage   = define("collect-page")
 )
 
