@@ -68,7 +68,7 @@ type disturbance struct {
 	harm        harm
 	from, until time.Duration
 	kind        faults.Kind // empty if it only acts like a fault
-	isWait      bool // for the locks of a transaction; nothing has failed
+	isWait      bool        // for the locks of a transaction; nothing has failed
 }
 
 func (d disturbance) touches(process int) bool {
@@ -297,6 +297,12 @@ func (s *State) scanTime(group string) time.Duration {
 		}
 	}
 	return 2 * time.Duration(backlog) * s.paceOf(group).poll
+}
+
+// mayMisreadDates reports whether what the process concludes from stored dates can be wrong now: a
+// clock was set back or cluster time has jumped, or it may read from a member that lags.
+func (s *State) mayMisreadDates(process int) bool {
+	return s.setBack > 0 || s.jump > 0 || s.faultedSince(process, s.Now)
 }
 
 // undisturbedSince returns from when on a group's work is due in time again: the end of the last

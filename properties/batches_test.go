@@ -32,7 +32,7 @@ func cutsAndLosses(j *journal.Journal) (cuts, losses int) {
 
 // A handoff is a success and the next claim. Only an outage may cost an attempt, and only one.
 func TestABatchOfAnOrderedTopicSurvivesEveryPairOfFaults(t *testing.T) {
-	t.Parallel()
+	onlyInWholeSearch(t)
 	at := func(points ...store.Point) (all []faults.Fault) {
 		for _, point := range points {
 			for _, kind := range []faults.Kind{

@@ -64,6 +64,7 @@ type Subscription struct {
 	Policy
 	version        int64         // of the policy
 	versionBy      Claimer       // who has stored that version, unless it is zero
+	timeout        time.Duration // of its handlers: zero for the default, and negative for none
 	keepsHistory   int64         // in milliseconds, as stored; not positive if for ever or unknown
 	former         Policy        // the previous policy
 	replaced       time.Duration // when the previous policy was replaced
@@ -203,6 +204,8 @@ type Delivery struct {
 	Gone         bool
 	retry        retry
 	finalAttempt int64
+	orderKey     bson.Timestamp // as recorded, like notBefore
+	notBefore    time.Duration
 	kept         bool          // its expiry is protocol.Never, and Expires is zero
 	skipped      bool          // by an operator
 	dismissedAt  bson.DateTime // by an operator, or zero
@@ -374,6 +377,7 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 	if integer(write.Document, "configVersion") > now.version {
 		now.versionBy = s.Author(event)
 	}
+	now.timeout = time.Duration(integer(write.Document, "timeoutMs")) * time.Millisecond
 	now.version = integer(write.Document, "configVersion")
 	now.keepsHistory = cmp.Or(integer(write.Document, "historyRetentionMs"), integer(write.Document, "replicaRetentionMs"))
 	now.audit = s.auditOf(s.Subscription, write.Document)
@@ -413,6 +417,8 @@ func (s *State) wroteDelivery(event *journal.Event, write *journal.Write) {
 	now.dismissedAt, _ = document.Get(failure, "dismissedAt").(bson.DateTime)
 	now.EndedAt, _ = document.Get(write.Document, "endedAt").(bson.DateTime)
 	now.CreatedAt = s.virtual(document.Get(write.Document, "createdAt"))
+	now.orderKey, _ = document.Get(write.Document, "eventSequence").(bson.Timestamp)
+	now.notBefore = s.virtual(document.Get(write.Document, "notBefore"))
 	now.finalAttempt = integer(write.Document, "finalAttempt")
 	s.Delivery = &Change[Delivery]{}
 	if known == nil {

@@ -59,7 +59,7 @@ func basesWithNewPoints(t *testing.T) (needed []explore.Base) {
 // TestACrashAtEveryPointAndPositionConverges kills a process at each injection point that one event
 // and two workers reach, and compares the number visited with the source.
 func TestACrashAtEveryPointAndPositionConverges(t *testing.T) {
-	t.Parallel()
+	onlyInWholeSearch(t)
 	search := explore.Exhaustive{Bases: explore.Bases(), Seed: 1}
 	if !*everyOccurrence {
 		search.Bases = basesWithNewPoints(t)

@@ -69,6 +69,7 @@ func TestEveryExcuseEndsAtItsBound(t *testing.T) {
 	for _, b := range slices.Concat(
 		lostLeaseBounds(t), lateStartBounds(t), errorBounds(t), closingBounds(t), releaseBounds(t), progressBounds(t),
 		lossBounds(t), optionBounds(t), changeBounds(t), orderBounds(t), claimBounds(t), overlapBounds(t), effectBounds(t),
+		healthBounds(t),
 	) {
 		rows[b.id+" "+b.reason]++
 		t.Run(fmt.Sprintf("%s %s, %s", b.id, b.reason, b.violation), b.check)

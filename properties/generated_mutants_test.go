@@ -16,7 +16,7 @@ import (
 const apiResults = "I17 answers"
 
 func TestGeneratedCallsKillMutantsThatNoOtherInvariantSees(t *testing.T) {
-	t.Parallel()
+	onlyInWholeSearch(t)
 	tried := 0
 	for _, m := range mutants.All {
 		if len(m.Workload.Calls) == 0 || len(m.Source) > 0 { // a rewrite needs a program of its own

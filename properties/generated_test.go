@@ -192,9 +192,11 @@ type generatedResult struct {
 }
 
 // plansOf returns every mishap for a solo or a sequel, and random faults for every fifth of the
-// drawn scripts.
+// drawn scripts. The quick run has only the second kind.
 func plansOf(i int, script calls.Script, sites []search.Site) [][]faults.Fault {
 	switch {
+	case i >= len(scripts()) && !isWhole():
+		return nil
 	case i >= len(scripts()):
 		return everyMishap(script, sites)
 	case i%5 == 0:
@@ -265,9 +267,15 @@ var outcomes = map[string]string{
 	"misuse":      "invalid not-found",
 }
 
+// quickScripts is how many scripts the quick run tries. Only all of them reach every outcome.
+const quickScripts = 30
+
 func TestGeneratedCallsKeepEveryInvariant(t *testing.T) {
 	t.Parallel()
 	all := slices.Concat(scripts(), calls.Solos(scripts()), calls.Sequels())
+	if !isWhole() {
+		all = all[:quickScripts]
+	}
 	results := make([]generatedResult, len(all))
 	err := explore.Each(len(all), func(i int) (err error) {
 		results[i], err = tryScript(i, all[i])
@@ -303,6 +311,9 @@ func TestGeneratedCallsKeepEveryInvariant(t *testing.T) {
 	t.Logf("%d scripts; %d of %d faults have fired; the model has checked %v", len(all), fired, planned, judged)
 	if fired <= planned/2 {
 		t.Errorf("only %d of %d faults have fired", fired, planned)
+	}
+	if !isWhole() {
+		return
 	}
 	for _, kind := range calls.Kinds {
 		for outcome := range strings.FieldsSeq(outcomes[kind.Name]) {

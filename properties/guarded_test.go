@@ -168,7 +168,7 @@ func nearGuard(w explore.Window) bool {
 }
 
 func TestCrashPairsRepeatAnEffectOnlyInDocumentedWindows(t *testing.T) {
-	t.Parallel()
+	onlyInWholeSearch(t)
 	wanted := nearGuard
 	if *pairs {
 		wanted = nil

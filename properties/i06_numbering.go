@@ -99,7 +99,7 @@ func (n *numberingChecker) Observe(s *State, event *journal.Event) {
 			now.DeliveryID, now.Number, now.Number-1, earlier[len(earlier)-1].Status)
 	}
 	if delivery != nil && delivery.retry.grants(now) {
-		if now.Due != delivery.retry.at {
+		if now.Due != delivery.retry.at && now.Code != "skipped" { // a skip in its key's queue creates it ended
 			s.Violate("expected the retry of delivery %s to be due at %v; saw %v",
 				now.DeliveryID, delivery.retry.at, now.Due)
 		}

@@ -34,8 +34,8 @@ type orderingChecker struct {
 	publishing map[int]*publishCall // by task: its latest call
 	lastScan   map[int]int          // by process: the step at which its last scan began
 	foundAt    map[string]int       // by delivery: the step of the scan that discovered it
-	lastHeads map[int]int // by task: the step at which it last asked for the heads of keys
-	headAt map[string]int // by delivery: the step of the query that found it to be a head
+	lastHeads  map[int]int          // by task: the step at which it last asked for the heads of keys
+	headAt     map[string]int       // by delivery: the step of the query that found it to be a head
 }
 
 // legacyScans are the scans that may read legacy events.

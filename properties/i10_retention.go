@@ -188,13 +188,11 @@ func (s *State) finishedSince(event *Event) (since time.Duration, ok bool) {
 		_, wanted := s.wantedUntil(sub, event)
 		since, hasGroup = max(since, wanted, sub.cursorMoved, sub.recreated.at), true
 	}
-	for _, d := range s.Deliveries {
-		if d.EventID == event.ID && d.holdsKey() {
+	for _, d := range s.deliveriesOfEvent[event.ID] {
+		if d.holdsKey() {
 			return 0, false
 		}
-		if d.EventID == event.ID {
-			since = max(since, d.freedKey)
-		}
+		since = max(since, d.freedKey)
 	}
 	return since, hasGroup && !s.removedFrom(event.Topic)
 }

@@ -13,7 +13,7 @@ import (
 
 // TestEveryCommandToleratesALostRequestOrReply fails the command of every call site.
 func TestEveryCommandToleratesALostRequestOrReply(t *testing.T) {
-	t.Parallel()
+	onlyInWholeSearch(t)
 	requests, err := explore.LostRequests()
 	replies, failure := explore.LostReplies()
 	all := append(requests, replies...)

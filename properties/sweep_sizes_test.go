@@ -39,7 +39,6 @@ type limitedQuery struct {
 // notPages are the limits beyond which the engine reads nothing, so a smaller one changes a result.
 var notPages = []limitedQuery{
 	{protocol.SubscriptionLatest, 10_000}, // the recent events that a start at Latest skips
-	{protocol.KeyScan, 100},               // the index entries for each key of a page
 	{protocol.OperatorRead, 50},           // the attempts from which an operator learns what replicas there are
 }
 

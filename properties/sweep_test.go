@@ -4,12 +4,10 @@ import (
 	"errors"
 	"flag"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
@@ -29,17 +27,19 @@ func huntsMutants() bool {
 // TestTheSweepKeepsEveryInvariant checks the engine. With LONG_TESTS=all it also checks itself:
 // the same runs must kill the mutants of the engine's commands.
 func TestTheSweepKeepsEveryInvariant(t *testing.T) {
-	t.Parallel()
+	onlyInWholeSearch(t)
 	mutants := newLedger(t)
 	mutants.closed = !huntsMutants()
 
-	// Small rounds settle most mutants early, which spares the probes of all later runs.
-	for cases := range slices.Chunk(knownCases(t), 8) {
-		r := newRound(cases, mutants.wanted())
-		r.finish(t, r.runAll())
-		mutants.hunt(t, r.probed)
-	}
+	if !mutants.closed {
+		// Small rounds settle most mutants early, which spares the probes of all later runs.
+		for cases := range slices.Chunk(knownCases(t), 8) {
+			r := newRound(cases, mutants.wanted())
+			r.finish(t, r.runAll())
+			mutants.hunt(t, r.probed)
+		}
 
+	}
 	runs := 0
 	s := sweep.New(*sweepSeed)
 	for len(s.Cases()) > 0 {
@@ -51,6 +51,9 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	t.Logf("the sweep has %d runs", runs)
 	checkReach(t, s)
 	checkCrossings(t, s)
+	if *renew && *sweepSeed == sweep.Usual {
+		renewQuickSet(t, s)
+	}
 	if mutants.closed {
 		t.Log("no mutant was hunted: that takes LONG_TESTS=all, and the default seed")
 		return
@@ -64,6 +67,7 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 // A round is a list of cases that run concurrently, each with a probe if mutants are hunted.
 type round struct {
 	wanted   func(commands.Mutant) bool // nil if none is
+	watcher  scenarios.Bug              // of a round without probes
 	probed   []probedRun
 	failures [][]explore.Failure
 }
@@ -90,11 +94,11 @@ func (r *round) runAll() error {
 func (r *round) run(i int) (*journal.Journal, error) {
 	c := &r.probed[i]
 	probe := commands.NewProbe(r.wanted)
-	var watcher scenarios.Bug
+	watcher := r.watcher
 	if r.wanted != nil {
 		watcher = scenarios.Bug{Decorate: probe.Wrap, Arriving: probe.Arriving}
 	}
-	run, err := c.Run(watcher)
+	run, err := runToFirstViolation(c.Case, watcher)
 	if err != nil {
 		return nil, err
 	}
@@ -104,9 +108,8 @@ func (r *round) run(i int) (*journal.Journal, error) {
 	c.took = j.Events[len(j.Events)-1].Time
 
 	outcome := explore.Judge(run)
-	run.Journal = nil // the sweep recycles it, and shrinking runs the case again
 	for _, violation := range outcome.Violations {
-		failure := explore.Failure{Subject: explore.Load{Workload: c.Workload}, Outcome: outcome, Violation: violation}
+		failure := explore.Failure{Subject: explore.Load{Workload: run.Workload}, Outcome: outcome, Violation: violation}
 		r.failures[i] = append(r.failures[i], failure)
 	}
 	if len(outcome.Violations) > 0 {
@@ -124,12 +127,7 @@ func (r *round) finish(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 	for _, smallest := range explore.ShrinkEach(slices.Concat(r.failures...)) {
-		var saved strings.Builder
-		if err := savedrun.NewRegression(smallest.Outcome.Run).Write(&saved); err != nil {
-			t.Fatal(err)
-		}
-		t.Errorf("%s\nsave this shrunk run in a file, and run \"go run ./cmd/simrun replay FILE\":\n%s",
-			explain(smallest.Outcome.Run.Journal, smallest.Violation), &saved)
+		t.Error(report(smallest.Outcome.Run, smallest.Violation))
 	}
 	if t.Failed() {
 		t.FailNow()

@@ -18,7 +18,7 @@ import (
 // I1 with default options, while work waits for longer than any retention.
 
 func TestNoEventIsLostOverWeeks(t *testing.T) {
-	t.Parallel()
+	onlyInWholeSearch(t)
 	for _, wait := range mutants.Waits() {
 		for _, unordered := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, unordered=%v", wait.Name, unordered), func(t *testing.T) {

@@ -3,6 +3,7 @@ package scenarios
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
@@ -66,17 +67,21 @@ func (c Crowd) messages() (all []engine.Message[Order]) {
 	return all
 }
 
-// CrowdSize is the number of events in the crowds of all topics.
-func (w Workload) CrowdSize() (events int) {
+func (w Workload) hasCrowd() bool {
+	return slices.ContainsFunc(w.Topics, func(topic TopicLoad) bool { return topic.Crowd.Size() > 0 })
+}
+
+// Size is the number of events that the workload's publishers store.
+func (w Workload) Size() (events int) {
 	for _, topic := range w.Topics {
-		events += topic.Crowd.Size()
+		events += max(1, topic.Events)*max(1, w.Publishers) + topic.Crowd.Size()
 	}
 	return events
 }
 
-// maxSteps is the world's MaxSteps. A hundredth of it may pass at one instant, and a crowd whose
-// handlers take no time needs some thirty steps for each event.
-func (w Workload) maxSteps() int { return 2_000_000 + 5000*w.CrowdSize() }
+// maxSteps is the world's MaxSteps. A hundredth of it may pass at one instant, and events whose
+// handlers take no time need some thirty steps each.
+func (w Workload) maxSteps() int { return max(2_000_000, 6000*w.Size()) }
 
 // publishCrowds is the main function of the process "crowd". next is the index of the next topic,
 // and survives a crash.

@@ -188,17 +188,17 @@ func (r *Run) Unexpected() (differences []string) {
 			differ("time to the first handler start", o.First-o.Stored, "at most "+expected.Within.String())
 		}
 	}
-	if expected.Fenced && !r.reported("fenced out") {
+	if expected.Fenced && !r.Reported("fenced out") {
 		differ("stale outcome", "not refused", "refused and reported")
 	}
-	if expected.Reported != "" && !r.reported(expected.Reported) {
+	if expected.Reported != "" && !r.Reported(expected.Reported) {
 		differ("reported errors", "without "+expected.Reported, "one with it")
 	}
 	return differences
 }
 
-// reported reports whether an engine or a guard reported an error that contains text.
-func (r *Run) reported(text string) bool {
+// Reported reports whether an engine or a guard reported an error that contains text.
+func (r *Run) Reported(text string) bool {
 	return slices.ContainsFunc(r.Journal.Events, func(e journal.Event) bool {
 		return e.Kind == journal.ErrorReported && strings.Contains(e.Data.(*journal.Problem).Error, text)
 	})

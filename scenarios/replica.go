@@ -113,6 +113,9 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 	} else if err != nil {
 		return err
 	}
+	if r.HealthEvery > 0 {
+		m.instance.Process().Run(func(ctx context.Context) error { return r.monitor(ctx, m) })
+	}
 	if r.Audit {
 		if err := errors.Join(r.audit(ctx, p, eng), r.subscribeExpectingRefusal(ctx, eng)); err != nil {
 			return err

@@ -79,8 +79,9 @@ func ParseWorkload(text string) (w Workload, err error) {
 		return Workload{}, fmt.Errorf("scenarios: workload: nothing may follow the object")
 	}
 	// Saved runs name these sizes, which the engine does not have.
-	delete(w.Sizes, "expiry-queue")
-	delete(w.Sizes, "expiry-batch")
+	for _, name := range []string{"expiry-queue", "expiry-batch", "repair-queue", "repair-batch", "key-page"} {
+		delete(w.Sizes, name)
+	}
 	return w, cmp.Or(w.checkLimits(), w.checkCalls())
 }
 
@@ -111,7 +112,6 @@ func (w Workload) checkLimits() (err error) {
 	limit("Replicas × Workers", w.Replicas*w.Workers, 10_000)
 	limit("the number of Topics", len(w.Topics), 1000)
 	limit("the number of Calls", len(w.Calls), 1000)
-	events := 0
 	for _, topic := range w.Topics {
 		limit("Events", topic.Events, 100_000)
 		limit("OrderingKeys", topic.OrderingKeys, 100_000)
@@ -120,8 +120,7 @@ func (w Workload) checkLimits() (err error) {
 		for _, count := range []int{topic.Crowd.Failed, topic.Crowd.Flowing, topic.Crowd.Retried, topic.Crowd.Delayed} {
 			limit("a count of Crowd", count, 100_000)
 		}
-		events += max(1, topic.Events)*max(1, w.Publishers) + topic.Crowd.Size()
 	}
-	limit("Events × Publishers over all topics", events, 100_000)
+	limit("Events × Publishers over all topics", w.Size(), 100_000)
 	return err
 }

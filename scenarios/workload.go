@@ -169,6 +169,8 @@ type Workload struct {
 	// Audit makes every replica check Health, History and Backlog after it subscribes, and try
 	// subscriptions that must be refused: a duplicate, and one after Close.
 	Audit bool
+	// HealthEvery is the interval in which every replica calls Health, for I20. Default: never.
+	HealthEvery time.Duration
 	// JoinAt is when the consumers start. Default 0.
 	JoinAt time.Duration
 	// LaterGroupsAt is when the groups after the first start. Default: with the first.
@@ -330,7 +332,7 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		world.Add(name, func(ctx context.Context, p *sim.Process) error { return w.publish(ctx, p, clients, &publishers[i]) })
 	}
 	nextCrowd := len(w.Topics)
-	if w.CrowdSize() > 0 {
+	if w.hasCrowd() {
 		nextCrowd = 0
 		world.Add("crowd", func(ctx context.Context, p *sim.Process) error { return w.publishCrowds(ctx, p, &nextCrowd) })
 	}
@@ -354,7 +356,7 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		if a := w.actions; a.extra+len(a.steps) > 0 || a.hasTakenOver {
 			sum = sum.Numbers(int64(a.extra), int64(a.next), int64(len(a.steps))).Flags(a.hasTakenOver)
 		}
-		if w.CrowdSize() > 0 {
+		if w.hasCrowd() {
 			sum = sum.Numbers(int64(nextCrowd))
 		}
 		if w.Surge {

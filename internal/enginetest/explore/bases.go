@@ -54,7 +54,8 @@ func keyBases() []Base {
 	}
 }
 
-// upkeepBases reach the steps that need a wrong clock, a slow collector or an old group.
+// upkeepBases reach the steps that need a wrong clock, a slow collector, a backlog or an old
+// group.
 func upkeepBases() []Base {
 	const late = protocol.DeployWindow + 2*time.Minute
 	return []Base{
@@ -73,6 +74,12 @@ func upkeepBases() []Base {
 			},
 			Plan: planOf(faults.Stall, protocol.CollectExpiring, 11*time.Second),
 		},
+		{Name: "more than a page", Started: true, Workload: scenarios.Workload{
+			Workers: 1, ReconcileBatch: 1, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{
+				Events: 3, Together: 3, OrderingKeys: 1, Options: engine.SubscribeOptions{OrderByKey: true},
+				Do: scenarios.Work{Time: 6 * time.Second},
+			}},
+		}},
 		{Name: "later group", Started: true, Workload: scenarios.Workload{
 			Groups: 2, DefaultStart: true, LaterGroupsAt: late, PollInterval: time.Minute, RunUntil: late,
 			PublishAt: late - 1500*time.Millisecond, Topics: []scenarios.TopicLoad{{Events: 3, Pause: time.Second}},

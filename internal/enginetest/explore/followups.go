@@ -26,9 +26,9 @@ var recoveries = map[store.Point][]store.Point{
 	protocol.AttemptHeartbeat:  {protocol.ReapScan, protocol.Reap, protocol.ReapDelivery, protocol.AttemptRetry},
 	protocol.AttemptSucceed:    {protocol.AttemptVerify, protocol.ReconcileAttempts, protocol.DeliverySucceed, protocol.Reap},
 	protocol.AttemptFail:       {protocol.AttemptVerify, protocol.AttemptRetry, protocol.DeliveryFail},
-	protocol.DeliverySucceed:   {protocol.ReconcileAttempts, protocol.RetentionScan, protocol.KeyHeads, protocol.KeyScan},
+	protocol.DeliverySucceed:   {protocol.ReconcileAttempts, protocol.RetentionScan, protocol.KeyHeads, protocol.ReconcileChanges},
 	protocol.RetentionAttempts: {protocol.RetentionScan, protocol.RetentionDelivery},
-	protocol.KeyHeads:          {protocol.KeyScan, protocol.AttemptCreate},
+	protocol.KeyHeads:          {protocol.ReconcileChanges, protocol.AttemptCreate},
 	protocol.CollectLease:      {protocol.CollectRenew, protocol.CollectRelease},
 }
 

@@ -81,6 +81,9 @@ func DrawWorkload(s Source) scenarios.Workload {
 		w.HistoryRetention = oneOf(s, "legacy retention", engine.KeepForever, engine.KeepForever, engine.KeepForever, 2*time.Second)
 	}
 	w.Audit = coinFlip(s, "audit")
+	if w.Audit {
+		w.HealthEvery = 25 * time.Second
+	}
 	w.TransactionFor = oneOf(s, "transaction", 0, 0, 0, 100*time.Millisecond, 7*time.Second, 50*time.Second)
 	w.Latest = oneOf(s, "latest", false, false, true)
 	w.JoinAt = oneOf(s, "join at", 0, 0, 500*time.Millisecond, 8*time.Second)

@@ -31,15 +31,19 @@ type aim struct {
 // longestDelay is how late a command can arrive.
 const longestDelay = time.Minute
 
-// successors lists the candidates that a node's run suggests: its own fault with each other end of
-// its delay or as a shorter streak, and a further fault at each site that its parent did not visit.
-func (n *node) successors(j *journal.Journal) (all []*node) {
-	writes := writesIn(j)
+// visits lists those of the node's run that can get a fault, and notes the sizes that it crosses.
+func (n *node) visits(j *journal.Journal, writes []write) []visit {
 	visits := beforeSurge(visitsIn(j, writes), j)
 	if n.load.isSmall() {
 		n.crossed = markCrossings(visits, j)
 	}
-	parent := &finished{node: n, visited: map[site]bool{}, steps: j.Steps()}
+	return visits
+}
+
+// successors lists the candidates that a node's run suggests: its own fault with each other end of
+// its delay or as a shorter streak, and a further fault at each site that its parent did not visit.
+func (n *node) successors(visits []visit, writes []write, steps int) (all []*node) {
+	parent := &finished{node: n, visited: map[site]bool{}, steps: steps}
 	if n.load.timer != nil {
 		return parent.timedSuccessors(visits)
 	}

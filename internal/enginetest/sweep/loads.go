@@ -187,7 +187,7 @@ func withBystanders(loads []*load) (all []*load) {
 // event that waits beyond its retention, and the rare steps of keys and of upkeep.
 var neededBases = []string{
 	"audit", "snooze", "long backoff",
-	"dismissed key", "late event of a running key", "clock set back", "slow collector", "later group",
+	"dismissed key", "late event of a running key", "clock set back", "slow collector", "later group", "more than a page",
 }
 
 // fixedLoads returns the neededBases.

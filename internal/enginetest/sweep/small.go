@@ -26,8 +26,7 @@ var pileUps = []setting{
 		{1, severalTopics},
 		{2, stragglers},
 		{1, crashWithLeases},
-		{1, overflowRepairs},
-		{1, queueManyRepairs},
+		{2, loseFirstAttempts},
 		{1, overdueAttempts},
 		{1, retryAllFailures},
 		{1, joinAfterMarkedEvents},
@@ -141,13 +140,17 @@ func (l *load) inAnyProcess(kind faults.Kind, point string, occurrence int, span
 }
 
 // manyKeys has three queues that outlast a poll, of which an operator skips and retries some
-// events.
+// events, and a second such topic.
 func manyKeys(l *load) {
-	l.shrink(sizes.KeyPage)
+	l.shrink(sizes.KeyTopics, sizes.ReconcilePage)
 	l.Workload.OperateAt = 2 * time.Second
 	l.topic().OrderingKeys = 2
 	l.topic().Do.Time = poll
 	orderByKey(l)
+	other := *l.topic()
+	other.Name = "refunds"
+	other.Events = 2
+	l.Workload.Topics = append(l.Workload.Topics, other)
 }
 
 func withoutOrderKeys(l *load) {
@@ -186,21 +189,11 @@ func crashWithLeases(l *load) {
 }
 
 func loseFirstAttempts(l *load) {
+	l.shrink(sizes.ReconcilePage, sizes.RecentChanges)
+	l.keepUsual(sizes.ScanPage, sizes.DeliveryBatch)
 	for occurrence := 1; occurrence <= 3; occurrence++ {
 		l.inAnyProcess(faults.LoseCall, string(protocol.AttemptCreate), occurrence, 0)
 	}
-}
-
-func overflowRepairs(l *load) {
-	l.shrink(sizes.RepairQueue)
-	l.keepUsual(sizes.ScanPage, sizes.DeliveryBatch)
-	loseFirstAttempts(l)
-}
-
-func queueManyRepairs(l *load) {
-	l.shrink(sizes.RepairBatch)
-	l.keepUsual(sizes.RepairQueue, sizes.ScanPage, sizes.DeliveryBatch)
-	loseFirstAttempts(l)
 }
 
 // overdueAttempts keeps attempts waiting behind a handler through two sweeps for leftovers.

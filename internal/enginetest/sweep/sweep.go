@@ -9,7 +9,8 @@
 // and their faults repeat (extremes.go). Some runs get several faults close together (bursts.go).
 // Some workloads last until the engine's periodic work is due (lasting.go), some have tiny
 // pages, batches and queues (small.go), some a timer of several leases (timers.go), and some an
-// event that becomes visible late (visibility.go).
+// event that becomes visible late (visibility.go). A whole sweep also chooses the quick set, which
+// stands in for it by default (quick.go).
 package sweep
 
 import (
@@ -34,6 +35,9 @@ type Sweep struct {
 	small []*node
 	// crossed has each size once for each run that has crossed it.
 	crossed []sizes.Name
+	// loads has all of them, and reached what each run has reached, for the quick set.
+	loads   []*load
+	reached []reach
 }
 
 // A node is one run of a sweep: a load, or another node with one more fault.
@@ -68,7 +72,8 @@ func (n *node) asCase() explore.Case {
 
 // New returns a sweep before its first round.
 func New(seed uint64) *Sweep {
-	return &Sweep{tried: map[aim]*coverage{}, next: nodesOf(loadsOf(seed)), small: nodesOf(smallLoads(seed))}
+	usual, small := loadsOf(seed), smallLoads(seed)
+	return &Sweep{tried: map[aim]*coverage{}, next: nodesOf(usual), small: nodesOf(small), loads: slices.Concat(usual, small)}
 }
 
 // NewSmall returns only the last rounds of a sweep, which have small sizes.
@@ -100,16 +105,20 @@ func (s *Sweep) Cases() []explore.Case {
 // Round calls run on all cores, with the index of each of the Cases. It chooses the next round from
 // their journals, and recycles those.
 func (s *Sweep) Round(run func(i int) (*journal.Journal, error)) error {
-	candidates := make([][]*node, len(s.next))
+	candidates, reached := make([][]*node, len(s.next)), make([]reach, len(s.next))
 	err := explore.Each(len(s.next), func(i int) error {
 		j, err := run(i)
 		if err != nil {
 			return err
 		}
-		candidates[i] = s.next[i].successors(j)
+		writes := writesIn(j)
+		visits := s.next[i].visits(j, writes)
+		reached[i] = s.next[i].reach(visits, j.Steps())
+		candidates[i] = s.next[i].successors(visits, writes, j.Steps())
 		j.Recycle()
 		return nil
 	})
+	s.reached = append(s.reached, reached...)
 	for _, n := range s.next {
 		s.crossed = append(s.crossed, n.crossed...)
 	}

@@ -135,7 +135,9 @@ func TestHeartbeatsFailInALongStreakAndThenInAShortOne(t *testing.T) {
 			t.Fatal(err)
 		}
 		fired = append(fired, len(c.Plan.Faults)-len(run.Unstruck))
-		s.next = slices.DeleteFunc(s.choose(s.next[0].successors(run.Journal)), func(n *node) bool {
+		writes := writesIn(run.Journal)
+		candidates := s.next[0].successors(s.next[0].visits(run.Journal, writes), writes, run.Journal.Steps())
+		s.next = slices.DeleteFunc(s.choose(candidates), func(n *node) bool {
 			return n.aim.kind != faults.LoseCall || n.aim.step.point != string(protocol.OrderHeartbeat)
 		})
 	}
