@@ -35,7 +35,7 @@ func (s *chaosOptions) command() *cobra.Command {
 Values of --mongodb:
   model               the MongoDB model, in a process of its own
   local, local=1      a temporary replica set of 3 members, or 1; needs mongod
-  container[=IMAGE]   MongoDB in a container (default mongo:7); needs docker
+  container[=IMAGE]   MongoDB in a container (default mongo:7); needs Docker
   env[=NAME]          the URI in FENCEPOST_TEST_MONGODB_URI, or in NAME
   mongodb://...       your replica set; a database is created and dropped`,
 		Example: `  simrun chaos --scenario crash-after-side-effect

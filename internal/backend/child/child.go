@@ -104,15 +104,3 @@ func TempDir(pattern string) (dir string, remove func() error, err error) {
 		return os.RemoveAll(dir)
 	}, nil
 }
-
-// AtExit runs a command when this process exits, unless cancel has been called.
-func AtExit(name string, args ...string) (cancel func(), err error) {
-	guard, err := watch(`read _ || "$@"`, append([]string{name}, args...)...)
-	if err != nil {
-		return nil, err
-	}
-	return func() {
-		_ = guard.send("") // it fails only if the watchdog is gone
-		guard.release()
-	}, nil
-}

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -79,28 +78,4 @@ func TestWaitReportsTheExitStatus(t *testing.T) {
 		t.Errorf("Wait = %v", err)
 	}
 	must(t, p.Kill())
-}
-
-func TestAtExitRunsAfterAKillUnlessItWasCancelled(t *testing.T) {
-	if dir := os.Getenv("CHILD_TEST_FOLDER"); dir != "" {
-		cancel, err := AtExit("touch", dir+"/cancelled")
-		must(t, err)
-		cancel()
-		_, err = AtExit("touch", dir+"/ran")
-		must(t, err)
-		must(t, syscall.Kill(os.Getpid(), syscall.SIGKILL))
-	}
-	dir := t.TempDir()
-	cmd := exec.Command(os.Args[0], "-test.run="+t.Name())
-	cmd.Env = append(os.Environ(), "CHILD_TEST_FOLDER="+dir)
-	_ = cmd.Run() // it kills itself
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if files, _ := os.ReadDir(dir); len(files) > 0 {
-			if files[0].Name() != "ran" {
-				t.Errorf("got %v", files)
-			}
-			return
-		}
-	}
-	t.Error("the command did not run")
 }

@@ -1,77 +1,81 @@
-// Package container starts a MongoDB replica set in a container, with the docker command. A client
-// library would add over a hundred packages to the build of simrun.
+// Package container starts a MongoDB replica set in a container, by testcontainers-go. It serves
+// both "--mongodb container" and the project's own tests.
 package container
 
 import (
-	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
+	"log"
 	"net"
+	"net/netip"
 	"net/url"
 	"os"
-	"os/exec"
 	"path"
 	"strings"
 	"time"
 
+	docker "github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
+	"github.com/testcontainers/testcontainers-go"
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
-
-	"github.com/fencepost-sim/fencepost/internal/backend/child"
 )
 
 // Image is the default image. MongoDB 8 refuses to start on some kernels from Linux 6.19 on.
 const Image = "mongo:7"
 
-// Port is the port of the server inside its container.
-const Port = "27017/tcp"
+const (
+	port         = "27017/tcp"      // of the server inside its container
+	startTimeout = 30 * time.Second // for the election of a primary
+	loopback     = "127.0.0.1"
+)
 
-// StartTimeout is how long a replica set may take to elect a primary.
-const StartTimeout = 30 * time.Second
-
-// Arguments returns the arguments for an image. One with "mongo" in its name is treated as
-// MongoDB's own. Any other must serve a replica set on Port by itself, as "simrun serve" does.
-func Arguments(image string) []string {
-	if strings.Contains(path.Base(image), "mongo") {
-		return []string{"--replSet", "rs0"}
-	}
-	return nil
-}
+// ErrNoDocker means that no Docker engine answers.
+var ErrNoDocker = errors.New("no Docker runs here")
 
 // Start runs an image, and returns the connection string of its replica set and a function that
-// removes the container. The container is also removed if this process is killed.
+// removes the container. If this process is killed, the reaper of testcontainers removes it.
+//
+// An image with "mongo" in its name is treated as MongoDB's own. Any other must serve a replica set
+// on port 27017 by itself, as "simrun serve" does.
 func Start(ctx context.Context, image string) (uri string, remove func() error, err error) {
-	host, binding := "127.0.0.1", "127.0.0.1::"+Port // the server has no password
-	if remote := remoteHost(); remote != "" {
-		host, binding = remote, Port
-	}
-	name := "fencepost-" + strings.ToLower(rand.Text())
-	removal := []string{"rm", "--force", "--volumes", name}
-	cancelRemoval, err := child.AtExit("docker", removal...)
-	if err != nil {
-		return "", nil, err
-	}
-	remove = func() error {
-		defer cancelRemoval()
-		_, err := docker(context.WithoutCancel(ctx), removal...)
-		return err
-	}
-	run := []string{"run", "--detach", "--name", name, "--publish", binding, "--", image}
-	if _, err := docker(ctx, append(run, Arguments(image)...)...); err != nil {
-		_ = remove() // there may be no container, or no Docker
-		return "", nil, fmt.Errorf("container %s: %w", image, err)
-	}
-	port, err := publishedPort(ctx, name)
+	quiet := testcontainers.WithLogger(log.New(io.Discard, "", 0))
+	provider, err := testcontainers.NewDockerProvider(quiet)
 	if err == nil {
-		uri, err = AwaitPrimary(ctx, net.JoinHostPort(host, port))
+		err = errors.Join(provider.Health(ctx), provider.Close())
 	}
 	if err != nil {
+		return "", nil, fmt.Errorf("%w: %w", ErrNoDocker, err)
+	}
+	settings := []testcontainers.ContainerCustomizer{quiet, testcontainers.WithExposedPorts(port)}
+	if strings.Contains(path.Base(image), "mongo") {
+		settings = append(settings, testcontainers.WithCmd("--replSet", "rs0"))
+	}
+	host := remoteHost()
+	if host == "" {
+		host, settings = loopback, append(settings, testcontainers.WithHostConfigModifier(publishOnLoopback))
+	}
+	running, err := testcontainers.Run(ctx, image, settings...)
+	remove = func() error { return testcontainers.TerminateContainer(running, testcontainers.StopTimeout(0)) }
+	if err == nil {
+		uri, err = awaitPrimary(ctx, running, host)
+	}
+	if err != nil {
+		if strings.Contains(err.Error(), "new reaper") {
+			err = fmt.Errorf("%w (testcontainers removes what is left behind by a container of its own; "+
+				"TESTCONTAINERS_RYUK_DISABLED=true does without)", err)
+		}
 		return "", nil, errors.Join(fmt.Errorf("container %s: %w", image, err), remove())
 	}
 	return uri, remove, nil
+}
+
+// publishOnLoopback keeps other machines out, since the server has no password.
+func publishOnLoopback(config *docker.HostConfig) {
+	config.PortBindings = network.PortMap{network.MustParsePort(port): {{HostIP: netip.MustParseAddr(loopback)}}}
 }
 
 // remoteHost returns the other machine on which DOCKER_HOST says that Docker runs, or "".
@@ -83,30 +87,15 @@ func remoteHost() string {
 	return daemon.Hostname()
 }
 
-func publishedPort(ctx context.Context, name string) (string, error) {
-	bindings, err := docker(ctx, "port", name, Port)
+// awaitPrimary returns the connection string of the container's server, once it is a primary.
+func awaitPrimary(ctx context.Context, running testcontainers.Container, host string) (uri string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	published, err := running.MappedPort(ctx, port)
 	if err != nil {
 		return "", err
 	}
-	first, _, _ := strings.Cut(bindings, "\n")
-	_, port, err := net.SplitHostPort(strings.TrimSpace(first))
-	return port, err
-}
-
-// docker runs the docker command, and returns its output.
-func docker(ctx context.Context, args ...string) (string, error) {
-	out, err := exec.CommandContext(ctx, "docker", args...).Output()
-	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-		return "", fmt.Errorf("docker %s: %w: %s", args[0], err, bytes.TrimSpace(failed.Stderr))
-	}
-	return string(out), err
-}
-
-// AwaitPrimary returns the connection string of the server at an address, once it is a primary.
-func AwaitPrimary(ctx context.Context, address string) (uri string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
-	defer cancel()
-	uri = "mongodb://" + address + "/?directConnection=true"
+	uri = "mongodb://" + net.JoinHostPort(host, published.Port()) + "/?directConnection=true"
 	return uri, initiate(ctx, uri)
 }
 
@@ -125,7 +114,7 @@ func initiate(ctx context.Context, uri string) (err error) {
 			SetName string
 		}
 		if err := admin.RunCommand(ctx, bson.D{{Key: "hello", Value: 1}}).Decode(&hello); err != nil {
-			return fmt.Errorf("no primary after %v: %w", StartTimeout, err)
+			return fmt.Errorf("no primary after %v: %w", startTimeout, err)
 		}
 		switch {
 		case hello.Primary && hello.SetName != "":

@@ -1,35 +1,79 @@
-//go:build unix
-
 package container
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+
+	docker "github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
 )
 
-// fakeDocker puts a docker command into PATH that runs a script. It returns a function that reads
-// the calls.
-func fakeDocker(t *testing.T, script string) (calls func() string) {
-	folder := t.TempDir()
-	text := "#!/bin/sh\necho \"$*\" >> \"$0.log\"\n" + script
-	if err := os.WriteFile(filepath.Join(folder, "docker"), []byte(text), 0o700); err != nil {
-		t.Fatal(err)
+// fakeDocker is as much of Docker's API as one container needs.
+type fakeDocker struct {
+	mu        sync.Mutex
+	published string // the port of the container's server; if it is empty, the start fails
+	created   docker.CreateRequest
+	exists    bool
+}
+
+// daemon serves all tests, because testcontainers looks for Docker once in a process.
+var daemon fakeDocker
+
+func TestMain(m *testing.M) {
+	server := httptest.NewServer(&daemon)
+	defer server.Close()
+	for name, value := range map[string]string{
+		"DOCKER_HOST": "tcp://" + server.Listener.Addr().String(), "DOCKER_TLS_VERIFY": "", "DOCKER_CERT_PATH": "",
+		"HOME": os.DevNull, "TESTCONTAINERS_RYUK_DISABLED": "true",
+	} {
+		os.Setenv(name, value)
 	}
-	t.Setenv("PATH", folder)
-	t.Setenv("DOCKER_HOST", "")
-	return func() string {
-		log, _ := os.ReadFile(filepath.Join(folder, "docker.log"))
-		return regexp.MustCompile(`fencepost-\w+`).ReplaceAllString(string(log), "NAME")
+	m.Run()
+}
+
+var apiVersion = regexp.MustCompile(`^/v[\d.]+`)
+
+func (d *fakeDocker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	w.Header().Set("Content-Type", "application/json")
+	switch call := r.Method + " " + apiVersion.ReplaceAllString(r.URL.Path, ""); {
+	case call == "POST /containers/create":
+		d.exists = json.NewDecoder(r.Body).Decode(&d.created) == nil
+		fmt.Fprint(w, `{"Id": "0123456789abcdef"}`)
+	case strings.HasSuffix(call, "/start") && d.published == "":
+		w.WriteHeader(http.StatusInternalServerError)
+		fmt.Fprint(w, `{"message": "the disk is full"}`)
+	case strings.HasPrefix(call, "GET /containers/") && strings.HasSuffix(call, "/json"):
+		fmt.Fprintf(w, `{"State": {"Running": true}, "HostConfig": {}, "Config": {},
+			"NetworkSettings": {"Ports": {%q: [{"HostIp": "127.0.0.1", "HostPort": %q}]}}}`, port, d.published)
+	case strings.HasPrefix(call, "DELETE /containers/"):
+		d.exists = false
+	case call == "GET /networks":
+		fmt.Fprint(w, `[{"Name": "bridge"}]`)
+	case !strings.HasSuffix(call, "/logs"):
+		fmt.Fprint(w, `{}`)
 	}
+}
+
+// with runs f while the daemon serves no request.
+func (d *fakeDocker) with(f func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f()
 }
 
 func TestAContainerIsPublishedOnLoopbackAndRemoved(t *testing.T) {
@@ -42,33 +86,42 @@ func TestAContainerIsPublishedOnLoopbackAndRemoved(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	go func() { _ = server.Serve(ctx, listener) }()
-	calls := fakeDocker(t, fmt.Sprintf(`if [ "$1" = port ]; then echo %s; fi`, listener.Addr()))
+	daemon.with(func() { _, daemon.published, _ = net.SplitHostPort(listener.Addr().String()) })
 
 	uri, remove, err := Start(ctx, Image)
 	if err != nil || !strings.Contains(uri, listener.Addr().String()) {
 		t.Fatal(uri, err)
 	}
+	daemon.with(func() {
+		created := daemon.created
+		if !daemon.exists || created.Image != "mongo:7" || !slices.Equal(created.Cmd, []string{"--replSet", "rs0"}) {
+			t.Fatalf("created %+v", created.Config)
+		}
+		if bound := created.HostConfig.PortBindings[network.MustParsePort(port)]; len(bound) != 1 || !bound[0].HostIP.IsLoopback() {
+			t.Errorf("the port is published on %v", bound)
+		}
+	})
 	if err := remove(); err != nil {
 		t.Error(err)
 	}
-	const want = `run --detach --name NAME --publish 127.0.0.1::27017/tcp -- mongo:7 --replSet rs0
-port NAME 27017/tcp
-rm --force --volumes NAME
-`
-	if got := calls(); got != want {
-		t.Errorf("got\n%s", got)
-	}
+	requireNoContainer(t)
 }
 
 func TestAFailedStartQuotesDockerAndLeavesNoContainer(t *testing.T) {
-	calls := fakeDocker(t, `echo "the daemon is down" >&2; exit 1`)
-	_, _, err := Start(t.Context(), Image)
-	if err == nil || !strings.Contains(err.Error(), "docker run: exit status 1: the daemon is down") {
+	daemon.with(func() { daemon.published = "" })
+	if _, _, err := Start(t.Context(), Image); err == nil || !strings.Contains(err.Error(), "the disk is full") {
 		t.Errorf("got %v", err)
 	}
-	if !strings.HasSuffix(calls(), "rm --force --volumes NAME\n") {
-		t.Errorf("got\n%s", calls())
-	}
+	requireNoContainer(t)
+}
+
+func requireNoContainer(t *testing.T) {
+	t.Helper()
+	daemon.with(func() {
+		if daemon.exists {
+			t.Error("the container is left")
+		}
+	})
 }
 
 func TestOnlyAnotherMachineIsRemote(t *testing.T) {

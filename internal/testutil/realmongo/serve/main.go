@@ -15,8 +15,8 @@ import (
 )
 
 func main() {
-	uri, remove, err := start(context.Background(), cmp.Or(os.Args[1], container.Image))
-	if errors.Is(err, errNoDocker) {
+	uri, remove, err := container.Start(context.Background(), cmp.Or(os.Args[1], container.Image))
+	if errors.Is(err, container.ErrNoDocker) {
 		fmt.Println(err)
 		return
 	}
