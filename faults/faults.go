@@ -10,6 +10,34 @@
 //
 // Plans are plain data: they can be enumerated, generated, shrunk, printed, saved beside a test and
 // replayed. The simulator (package sim) injects the faults.
+//
+// # Faults of stores
+//
+// The table of an application injects an abort only where another client could cause it:
+//
+//   - [SerializationFailure]: under repeatable read, at the first statement that updates, deletes
+//     or locks rows of a table, or has ON CONFLICT. Under serializable, also at each statement from
+//     the first read on, and at the commit after a read and a write. COPY, FETCH, temporary tables
+//     and read-only deferrable transactions get none. The statement fails again after ROLLBACK TO
+//     SAVEPOINT.
+//   - [Deadlock]: in a transaction that already holds a lock of InnoDB, at an insert, at the first
+//     write or locking read of another table, and at a statement that may lock other rows.
+//   - [SQLiteBusy] and [SQLiteBusyCommit]: only if the program can have several connections to the
+//     file. The first needs Linux and a driver in pure Go.
+//   - [CutScript]: at up to eight places of a request, and not behind the definition of a trigger,
+//     a routine or an event.
+//   - [ReplaceConnections]: only in a program that changes a connection's settings. SQLite keeps
+//     its connection to a database in memory, and the only connection of a pool without an age
+//     limit.
+//
+// [FailStatement] gives error 1205 in MySQL, and SQLITE_READONLY in SQLite. Under [Refuse], Redis
+// answers LOADING, and PostgreSQL 53200, or 57P03 on connecting. [Overload] has the labels
+// SystemOverloadedError, RetryableError and NoWritesPerformed. [ReadOnlyFailover] does not show in
+// pg_is_in_recovery(), @@read_only or ROLE, and target_session_attrs does not overcome it.
+//
+// TCP's timers run at both ends of a connection to any store but MongoDB. So PostgreSQL's
+// tcp_keepalives_* settings can end a cut-off session, whose advisory lock then gets a second
+// holder. A [Stall] acknowledges all data, and starts no timer.
 package faults
 
 import (

@@ -78,6 +78,32 @@
 // With go test -simtest.report DIR, or FENCEPOST_REPORT=DIR, each failure also gets an HTML page in
 // that folder, which shows what every process did and every document at every step.
 //
+// Timelines hide the values of keys, fields, parameters and headers that are named like a secret,
+// such as password or api_key. They also hide passwords in URLs, the keys of well-known providers,
+// the arguments of Redis's AUTH, HELLO, ACL, CONFIG and MIGRATE, and the values of SQL statements
+// and Kafka records that mention a secret. Such a variable of [Program.Env] is hidden everywhere,
+// unless its value is a plain lowercase word or has a space or an @.
+//
+// A process that returns an error restarts after a second. If it still fails two minutes after the
+// last fault, the test fails for a program or a [Workload], and otherwise passes only in part.
+//
+// # The standard library in a run
+//
+//   - A program has its own default HTTP client and mux, and its own registries of database/sql,
+//     expvar and gob. testing.Testing reports false, and time.Local follows its TZ.
+//   - synctest.Wait, synctest.Sleep and the profile goroutineleak concern only their own process.
+//   - Weak pointers are cleared only by runtime.GC. One allocation of over 16 GiB is a finding.
+//   - An HTTP handler that has flushed an error status may hang up with panic(err).
+//   - A certificate that becomes valid over 30 days after the run's start is accepted if it is
+//     valid by the real date.
+//   - A server of httptest.NewTestServer is on the simulated network, so its calls get faults.
+//   - Another host can reach a listener that is bound to loopback. The result warns of that.
+//   - Connecting a UDP socket to an outside address works, and sends nothing.
+//   - PBKDF2 with under 1,000 iterations and argon2 with 256 MiB or more are not cached. A cached
+//     key may have another capacity than a computed one.
+//   - Code may not replay if it sorts, hashes or prints addresses, as %p does, or sends the values
+//     of runtime/metrics, as expvar and Prometheus's Go collector do.
+//
 // # Flags of a test
 //
 //	-simtest.seed N, -simtest.plan LINE   run one plan, and show what it prints; LINE may repeat

@@ -5,6 +5,27 @@
 // and gets a [Result]. Both have the [State] of the search, so the next slice goes on where the
 // last one has stopped. A slice ends early at a new failure, so that the command can print it at
 // once.
+//
+// # Budget
+//
+// A test gets more of the budget while its runs still reach new orders, and less once it has
+// failed. The subtests of a slow test are searched one by one. Shrinking and confirming may take
+// half a budget more, or 15 s if that is longer.
+//
+// The check of a pull request searches for two thirds of the budget, and favours the tests that run
+// a changed function. The revision gets the rest, or at least 10 s. On top, each test runs under
+// the race detector, if there is a C compiler. With fewer than two affected packages for each
+// shard, the shards divide a package's tests, and so miss a test that disturbs another.
+//
+// # Real runs
+//
+// Each real run is announced. A failure without a switch is repeated up to about 200 times, and a
+// TIMING result of a plain search is tried only with --patches. Nothing is confirmed if the test
+// mostly fails without the added sleeps too. A test that has written outside its module and its
+// temporary files in simulation is not repeated for real.
+//
+// Simulated runs get GORACE=atexit_sleep_ms=0, since each process would otherwise sleep at its
+// exit. The user's own GORACE options take precedence, except log_path.
 package stress
 
 import (

@@ -13,6 +13,9 @@
 //
 // An operation that returns an error, or whose process dies, has an unknown outcome: it may take
 // effect at any time after its call, or never. Wrap the error in [NoEffect] if it rules that out.
+//
+// The checker gives up on a history that needs over 20,000 steps, and the result lists that under
+// "not simulated".
 package linearizable
 
 import (

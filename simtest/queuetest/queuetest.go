@@ -21,6 +21,10 @@
 // The table's plans run first, and a failure stops none of them; Options.Quick leaves out the
 // costly ones. The general search of [simtest.Check] follows, unless Options.Runs is
 // [simtest.NoRuns]. Failures are shrunk, kept and accepted as in any simulation test.
+//
+// To test only the client of a broker that the test adds, exclude the broker's disk errors and
+// power losses. If -timeout is near before the table is filled, the test prints the table so far,
+// and fails.
 package queuetest
 
 import (

@@ -34,7 +34,7 @@
 // notification, clock skew or a crash. A finding groups the outcomes of one bug, and is named after
 // the step and the effect with which they begin.
 //
-// The state has the rows and the schema of PostgreSQL and SQLite, the documents of
+// The state has the rows and the schema of PostgreSQL, MySQL and SQLite, the documents of
 // MongoDB, the keys of Redis, the records of Kafka, the files, the mails, the calls to outside
 // hosts, and whether each request was accepted. Memory and headers are not part of it. If stored
 // data cannot be compared, the test names it, and passes only in part unless it ignores that data.
@@ -50,4 +50,86 @@
 //
 // An outcome has no exact numbers, counts or free text, so one more retry makes no new one. If you
 // approve that a number is higher, that covers every higher number.
+//
+// # What is compared
+//
+//   - SQL schemas: columns, indexes and constraints. If those match, then also PostgreSQL's
+//     sequences (without their values), defaults, triggers, functions, views, enum labels, policies
+//     and extensions, and MySQL's table options, views, triggers, routines and events. Privileges,
+//     comments, partitions and other types are left out. SQLite's user_version counts, but not a
+//     full-text index with external content.
+//   - Redis: a key with a TTL of over an hour, and its expiry, unless the key looks like a cache, a
+//     lock or a rate limit. A surplus key that expires is only listed.
+//   - Files: a text of up to 64 KB with its IDs and times masked, and any other file by its digest.
+//     A file that only a fault leaves is passed over if it is appended to, or named like *.tmp,
+//     *.part, *.log, .*, tmp/* or cache/*.
+//   - JSON arrays: their order, if all references agree on it.
+//   - Random values: one that a step replaces, such as a password's hash, must not keep its old
+//     value. Whether the new one is right shows only if the flow uses it.
+//   - References: an ID or a file name in a record or an answer must refer to something that is
+//     stored.
+//   - Answers: their first 256 KB, in which words with digits are masked unless the body is JSON.
+//     The answers to reads count only in races and with a cold cache. An error that a retry
+//     overcomes counts if it still comes 90 s after a failed call.
+//
+// A repeated row in a table such as audit or history is only a minor finding, and so is a field
+// such as attempts or last_error that has grown. The finding prints its ignore line.
+//
+// A step with a body, except of gRPC or Connect, gets a run in which the connection breaks in the
+// middle of that body. No record or file may then look complete with only a part of the content. No
+// chunked body is cut, and reading or closing a plain file never fails.
+//
+// # Races
+//
+// Two requests race only if a client can send the second without the answer to the first. Otherwise
+// the second races with the first one's background work. A job that a request starts also races
+// with a poll, in its first pass. A request is held at its calls, before the mutex, channel and
+// atomic operations in your code, and until a lease of 2 s to Recovery that it has taken expires.
+// Harm that the delay does without the rival is not reported as a race. Requests gets no races with
+// another user, past a lease or in memory.
+//
+// A sequential order may omit a refused request that has left nothing behind, if its status is 408,
+// 409, 425 or 429, or one that some order gives it. As HTTP allows, the answer to a repeated DELETE
+// or PUT may differ. Two requests that only ensure that a record exists may both get the first
+// one's answer, so refuse with a status where the second must lose. If two orders end differently,
+// -v prints "the order matters".
+//
+// A derived rival changes one record, and keeps the step's headers. With Cookie or Authorization it
+// is called "a variant of itself". A race with another user ends the flow, so later assertions do
+// not run. A request that joins its rival's work, as with singleflight, can look like a lost
+// update.
+//
+// # Rollouts
+//
+// Both versions get today's dependencies and today's copy of the files that git ignores, but an old
+// program's working directory lacks those files. A submodule whose old commit is missing is today's
+// too. The old packages have other import paths, so use gob.RegisterName in place of gob.Register.
+// A program from outside the repository is not restarted.
+//
+// Side by side, programs call the old replica of another program, and a worker that blocks on its
+// queue may take a job before the other version meets it. A program that writes files gets no
+// second replica, here or in the row "across replicas". If Migrate runs on its disk, no program
+// gets one.
+//
+// # The approved file
+//
+// A known line covers all bugs of its name, whereas approve lines tell them apart by their harm.
+// "in: POST /join" does not cover "in: POST /join with another user". A line for a delay also
+// covers a bug that does the same harm in a run that late. In SQLite, a line for a crash covers
+// disk errors too. The table has one seed, so another seed or an edit can show an approved outcome
+// under a new cause.
+//
+// # Sizes
+//
+//   - A step has at most 32 derived rivals. It may race with the step before it, and a flow gets at
+//     most 16 further races between its steps.
+//   - Races with derived rivals, past a lease and in memory get about a fifth as many runs as the
+//     rest of the table, or 60 if that is more.
+//   - A loop gets faults in its first 7 iterations and its last, or its first 63 and its last for
+//     files.
+//   - The client reads each answer to its end, within its timeout. An endless stream or a WebSocket
+//     needs a client of your own, whose requests are no steps.
+//   - With a Recovery of two minutes or more, runs skip the time in which programs only poll.
+//     Heartbeats prevent that, since they write.
+//   - A store with over 100,000 records is refused, and an SQLite file with that many is skipped.
 package servicetest

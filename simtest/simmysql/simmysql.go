@@ -16,6 +16,10 @@
 // used if it passes the checks of [Start]. The two servers grant locks in different orders, so test
 // on the one that you deploy.
 //
+// MariaDB 11.8 refuses some lost updates that the others allow, unless the schema has "set global
+// innodb_snapshot_isolation = off". Each installed server gets an empty data directory of up to 100
+// MB in fencepost/mysql, in the user's cache folder. It may be deleted.
+//
 // # Limits
 //
 //   - Each run begins with the same rows, definitions and global variables. A table that a run has

@@ -13,6 +13,12 @@
 // time, and every statement is an injection point, such as postgres.insert.orders. The package
 // needs Linux, PostgreSQL 14 to 18, a C compiler and the deterministic runtime; see simtest.Main.
 //
+// Each installed server gets an empty data directory of about 30 MB in fencepost/postgres, in the
+// user's cache folder. It may be deleted.
+//
+// A finding names a table of a further database like tenant_*/notes. Create such databases in
+// Options.Setup, unless their creation is what you test.
+//
 // # Limits
 //
 //   - After each run, new tables, indexes, functions and the like are dropped. Any other change

@@ -31,6 +31,9 @@
 //
 // Random commands follow the seed, but the figures of INFO differ between runs. A command that
 // computes for 15 s ends the test.
+//
+// Replication, persistence, MONITOR, CLIENT PAUSE and CLIENT REPLY end the test too. Neither server
+// takes quotes in inline commands, and WAIT returns 0.
 package simredis
 
 import (
