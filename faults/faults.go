@@ -23,7 +23,8 @@
 //   - [Deadlock]: in a transaction that already holds a lock of InnoDB, at an insert, at the first
 //     write or locking read of another table, and at a statement that may lock other rows.
 //   - [SQLiteBusy] and [SQLiteBusyCommit]: only if the program can have several connections to the
-//     file. The first needs Linux and a driver in pure Go.
+//     file. The first needs Linux and a driver in pure Go. With a WAL, the further writes of a
+//     transaction that has already read get SQLITE_BUSY_SNAPSHOT.
 //   - [CutScript]: at up to eight places of a request, and not behind the definition of a trigger,
 //     a routine or an event.
 //   - [ReplaceConnections]: only in a program that changes a connection's settings. SQLite keeps
@@ -37,7 +38,11 @@
 //
 // TCP's timers run at both ends of a connection to any store but MongoDB. So PostgreSQL's
 // tcp_keepalives_* settings can end a cut-off session, whose advisory lock then gets a second
-// holder. A [Stall] acknowledges all data, and starts no timer.
+// holder. A [Stall] acknowledges all data, and starts no timer. Unacknowledged data stops the
+// keep-alive probes, so set tcp_user_timeout too.
+//
+// Each command of a pipeline is an injection point, but a simple query with several statements is
+// only one. Redis's CLIENT commands and the preparation of a statement get no fault.
 package faults
 
 import (

@@ -14,8 +14,14 @@ import (
 //	machine realistic work=650000
 //
 // A plan without it gets the ideal machine, on which the plans of earlier releases were found.
+//
+// On the realistic machine, t.Deadline is ten minutes after the start of the tests, and os.Exit(0)
+// in a test panics, as under go test. rand.Seed, runtime.Stack and goroutine profiles concern only
+// their own run. A goroutine that a switch holds back resumes once another has called
+// runtime.Gosched 20 times without blocking.
 type Machine struct {
-	// Start is the time at which the test binary starts. Zero selects an unremarkable instant.
+	// Start is the time at which the test binary starts, in the years 2001 to 2099. Zero selects an
+	// unremarkable instant.
 	Start time.Time `json:",omitzero"`
 	// Work is how many lock, channel and atomic operations of a run take their usual time during a
 	// pause. A goroutine that is busy after those is taken to spin, and is slowed down.

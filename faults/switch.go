@@ -17,7 +17,9 @@ import (
 //	goroutines listed
 //	switch at=pool.go:188 goroutine=3fa9c1e2 occurrence=2
 //
-// With "goroutines random variant=7", that variant and the seed add random switches.
+// With "goroutines random variant=7", that variant and the seed add random switches. A failure that
+// needs over five switches keeps its seed, and does not list them. A kept plan names a switch by
+// its file alone if the failure still replays that way.
 type Interleaving struct {
 	Variant  int // 0 adds none
 	Switches []Switch

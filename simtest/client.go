@@ -12,6 +12,9 @@ import (
 // [World.AtLeastOnce] and [World.ExactlyOnce]. A client that returns an error restarts a second
 // later, like any process.
 //
+// An engine's events are awaited for the groups that subscribe within the first 15 minutes of a run
+// without faults.
+//
 // If the code under test is a client library, run it with [World.Go]: its calls need faults.
 func (w *World) Client(name string, run func(ctx context.Context, p *Process) error) {
 	if run == nil {

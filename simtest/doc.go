@@ -99,10 +99,17 @@
 //   - A server of httptest.NewTestServer is on the simulated network, so its calls get faults.
 //   - Another host can reach a listener that is bound to loopback. The result warns of that.
 //   - Connecting a UDP socket to an outside address works, and sends nothing.
-//   - PBKDF2 with under 1,000 iterations and argon2 with 256 MiB or more are not cached. A cached
-//     key may have another capacity than a computed one.
+//   - The Control function of a Dialer or a ListenConfig gets the resolved address. A TCP
+//     connection of a process to itself over loopback has 127.0.0.1 at both ends.
+//   - A write to a file that the test has opened is real, and gets no faults.
+//   - PBKDF2 with under 1,000 iterations and argon2 with 256 MiB or more are not cached. Nor is an
+//     RSA key from a reader of your own, in a module whose go line is below 1.26. A cached key may
+//     have another capacity than a computed one.
 //   - Code may not replay if it sorts, hashes or prints addresses, as %p does, or sends the values
 //     of runtime/metrics, as expvar and Prometheus's Go collector do.
+//   - A run that fills a shared cache, such as that of encoding/json, makes more operations than
+//     its replay, so a busy goroutine may be paused elsewhere.
+//   - An endless loop in a check can hang the test until its -timeout.
 //
 // # Flags of a test
 //

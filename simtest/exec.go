@@ -42,7 +42,8 @@ type Program struct {
 	Main func()
 	// Package is the import path of a main package. Write it as a string literal in a test file of
 	// this package: the build finds it there, and links the program into the test. For a program of
-	// another module, run "go get -tool" with that path first.
+	// another module, run "go get -tool" with that path first, and copy that module's replace
+	// directives.
 	Package string
 	// Args are the command-line arguments, without the program's name.
 	Args []string
@@ -124,8 +125,9 @@ func (w *World) starter(name string, program Program) (start func(*Process) erro
 // Program.Args, and its environment, folder, standard streams and signals. The caller gets the exit
 // status. As under [World.Exec], each start has its own package variables.
 //
-// A subprocess shares the host, the files and the faults of its process, and ends with it.
-// Command needs Linux and the deterministic runtime.
+// A subprocess shares the host, the files and the faults of its process, and ends with it. Command
+// needs Linux and the deterministic runtime. Program.Env overrides the caller's variables. The
+// built-in println bypasses the command's streams.
 func (w *World) Command(name string, program Program) {
 	image, err := program.image()
 	switch {

@@ -29,10 +29,11 @@ import (
 //
 // A request needs no connection. So a Transport's dialer, proxy and TLS settings and package
 // httptrace have no effect, a handler starts once the whole body is sent, 1xx responses are
-// dropped, and an http.ResponseController can only flush.
+// dropped, no Date header is added, and an http.ResponseController can only flush.
 //
 // A request for an upgrade, such as to a websocket, gets a TCP connection with the faults of one,
 // as does a client that dials the host itself, without TLS. Their handlers run concurrently.
+// Neither a fault nor an [Exclusion] can name the host as the peer of such a connection.
 func (w *World) Serve(host string, handler http.Handler) {
 	if host == "" {
 		panic("simtest: World.Serve: host must not be empty")

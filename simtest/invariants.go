@@ -91,7 +91,8 @@ type Tally struct {
 	repeats []*breach // since the last check
 }
 
-// Did reports that p has done the named job. A handler of [World.Serve] passes nil for p.
+// Did reports that p has done the named job. A handler of [World.Serve] passes nil for p. No fault
+// is injected inside the call, so work that was done is always counted.
 func (t *Tally) Did(p *Process, name string) {
 	from := originOf(p)
 	p.report(&t.mutex, "▶ did "+name, func() {

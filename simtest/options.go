@@ -48,7 +48,8 @@ type Options struct {
 	// engine, and up to 24 while that retries an event. Without one it is 5 minutes, or three times
 	// the longest lease or fault. A run with many faults, or with a [Workload], gets time to
 	// recover on top. It does not cut a scene of a crash table short, but below 4 hours the table's
-	// other runs may then lack their checkup.
+	// other runs may then lack their checkup. A run that fails with unfinished work is repeated
+	// with a limit of at least 30 minutes, to tell lost work from late work.
 	//
 	// If you set it, a long fault could leave correct code no time to recover. Under such a fault
 	// the search counts a violation at the limit only if a longer run has it too. It also runs the
@@ -66,7 +67,8 @@ type Options struct {
 	// with the clock just past its end. A disk goes to the process of the same name, and a store to
 	// the same address. PostgreSQL must be the same Server, and Redis loses its cached scripts and
 	// settings. The preparation has a fixed seed and also precedes a given or kept plan, so
-	// failures replay. A plan's times count from the start of its run.
+	// failures replay. A plan's times count from the start of its run. Files outside the disks,
+	// such as those in t.TempDir, are not copied.
 	//
 	// The test fails if the preparation fails or does not finish, or if the runs lack one of its
 	// stores, or one of its processes that has left files outside /tmp. It must not open an engine

@@ -49,11 +49,13 @@ type Exclusion struct {
 	// Process is the name of a process.
 	Process string
 	// Peer is the other end of a call: a process, a host of [World.Serve], or a kind of store,
-	// which is "mongodb", "postgres", "redis", "kafka" or "smtp". Calls to it are spared. Its
-	// callers get no partition, which would cut those calls too, so only their other links are cut.
-	// A caller's own crashes, freezes and latency still affect the calls.
+	// which is "mongodb", "postgres", "mysql", "redis", "kafka" or "smtp". Calls to it are spared.
+	// Its callers get no partition, which would cut those calls too, so only their other links are
+	// cut. A caller's own crashes, freezes and latency still affect the calls.
 	Peer string
-	// Kinds lists the kinds of fault.
+	// Kinds lists the kinds of fault. Only an exclusion without Process and Peer also covers
+	// related kinds, as crash covers power-loss. The processes of [World.MayLose] are lost all the
+	// same.
 	Kinds []faults.Kind
 }
 

@@ -14,6 +14,11 @@
 // The package supplies three contenders and the invariants, and judges by what holders see and by
 // the faults that it has injected. As in package queuetest, the table's plans run first, and the
 // general search of [simtest.Check] follows.
+//
+// In an election with a witness, priorities or a lasting leader, some process may never get its
+// turn. The column "no fault" then shows "halted", and the other runs require only that some
+// process gets the lock. A process that sits out after a fault is "late" for up to 15 more minutes,
+// or twice Recovery if that is longer. With SharedClient, each must get its turn within Recovery.
 package locktest
 
 import (

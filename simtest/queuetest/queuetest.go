@@ -25,6 +25,11 @@
 // To test only the client of a broker that the test adds, exclude the broker's disk errors and
 // power losses. If -timeout is near before the table is filled, the test prints the table so far,
 // and fails.
+//
+// A correct queue may back off after an error burst or a long outage, so a slow recovery there
+// shows as "late" and passes. A run's checkup stops the healthy worker, to see whether the other
+// still works. If the options exclude or accept a crash or SIGTERM, it cannot, and a line "not
+// checked" says so.
 package queuetest
 
 import (

@@ -20,7 +20,8 @@ type Claims struct {
 	Recovery time.Duration
 	// Deduplicates says that a request which is sent again has no second effect. The exception is a
 	// fault between the effect and its record, or one that holds a replica up until another has
-	// taken its request over. No store of keys can help there.
+	// taken its request over. No store of keys can help there. An outage that may outlast the
+	// record excuses a repeat too.
 	Deduplicates bool
 	// NeverRepeats is Deduplicates without that exception. It holds if the effect commits together
 	// with its record, or if the receiver checks a key.

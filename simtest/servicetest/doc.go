@@ -48,6 +48,9 @@
 // A run has settled when its faults are over, and nothing has changed for Recovery. It waits three
 // times as long before it reports an outcome that is not approved.
 //
+// A run begins at midnight UTC, so "ten minutes ago" is yesterday in the reference, and can be
+// today in a run that a fault has delayed.
+//
 // An outcome has no exact numbers, counts or free text, so one more retry makes no new one. If you
 // approve that a number is higher, that covers every higher number.
 //
@@ -59,25 +62,43 @@
 //     comments, partitions and other types are left out. SQLite's user_version counts, but not a
 //     full-text index with external content.
 //   - Redis: a key with a TTL of over an hour, and its expiry, unless the key looks like a cache, a
-//     lock or a rate limit. A surplus key that expires is only listed.
+//     lock or a rate limit. A surplus key that expires is only listed. A key looks like a cache by
+//     its name, or if a read or a miss fills it. A TTL with jitter cannot be compared, and is named
+//     like redis:session:*.expiry.
 //   - Files: a text of up to 64 KB with its IDs and times masked, and any other file by its digest.
 //     A file that only a fault leaves is passed over if it is appended to, or named like *.tmp,
-//     *.part, *.log, .*, tmp/* or cache/*.
+//     *.part, *.log, .*, tmp/* or cache/*. A file that stays open for appending, such as a ledger,
+//     is compared unless its name or its first line looks like a log's. A file that is opened with
+//     O_RDWR and then locked, resized or written out of sequence marks its folder as a database,
+//     which is not compared.
 //   - JSON arrays: their order, if all references agree on it.
+//   - Outside calls: a call may move its credentials from a header into its body, as x/oauth2 does
+//     after a refusal.
 //   - Random values: one that a step replaces, such as a password's hash, must not keep its old
 //     value. Whether the new one is right shows only if the flow uses it.
 //   - References: an ID or a file name in a record or an answer must refer to something that is
-//     stored.
+//     stored. An ID in an answer cannot be compared if it is stored nowhere after a retry, since
+//     the record may have the ID of another try.
 //   - Answers: their first 256 KB, in which words with digits are masked unless the body is JSON.
 //     The answers to reads count only in races and with a cold cache. An error that a retry
-//     overcomes counts if it still comes 90 s after a failed call.
+//     overcomes counts if it still comes 90 s after a failed call. A field that a fault has changed
+//     cannot be compared if it is named like a measure, if a repeat changes it too, or if the
+//     answer may report something unusual by its status or by a field such as warning.
 //
 // A repeated row in a table such as audit or history is only a minor finding, and so is a field
 // such as attempts or last_error that has grown. The finding prints its ignore line.
 //
-// A step with a body, except of gRPC or Connect, gets a run in which the connection breaks in the
-// middle of that body. No record or file may then look complete with only a part of the content. No
-// chunked body is cut, and reading or closing a plain file never fails.
+// In the row "without a retry", no table may end with fewer records, and no file with fewer bytes,
+// than it has both before and after the step.
+//
+// A restart of idle programs that only adds records is a minor finding. It is important if it
+// deletes data, or overwrites what Setup or a step has written.
+//
+// A step with a body, except of gRPC, Connect or the type application/proto, gets a run in which
+// the connection breaks in the middle of that body. No record or file may then look complete with
+// only a part of the content. No chunked body is cut, and reading or closing a plain file never
+// fails. Unless the body is JSON, protobuf or a URL-encoded form, the client also sends it again in
+// full, after which no row may be missing or newly doubled.
 //
 // # Races
 //
@@ -85,19 +106,23 @@
 // the second races with the first one's background work. A job that a request starts also races
 // with a poll, in its first pass. A request is held at its calls, before the mutex, channel and
 // atomic operations in your code, and until a lease of 2 s to Recovery that it has taken expires.
-// Harm that the delay does without the rival is not reported as a race. Requests gets no races with
-// another user, past a lease or in memory.
+// Harm that the delay does without the rival is not reported as a race: it fails the test only for
+// two consecutive steps, and -v lists it otherwise. Requests gets no races with another user, past
+// a lease or in memory. A request needs an answer if it uses a random value from it, or is refused
+// when it is sent first.
 //
 // A sequential order may omit a refused request that has left nothing behind, if its status is 408,
-// 409, 425 or 429, or one that some order gives it. As HTTP allows, the answer to a repeated DELETE
-// or PUT may differ. Two requests that only ensure that a record exists may both get the first
-// one's answer, so refuse with a status where the second must lose. If two orders end differently,
-// -v prints "the order matters".
+// 409, 425 or 429, or one that some order gives it. As HTTP allows, two equal DELETEs or PUTs may
+// both succeed, a retried DELETE may get 404 or 410, and a retried PUT 412. A late copy of either
+// is sent only if it has an idempotency key. Two requests that only ensure that a record exists may
+// both get the first one's answer, so refuse with a status where the second must lose. If two
+// orders end differently, -v prints "the order matters".
 //
-// A derived rival changes one record, and keeps the step's headers. With Cookie or Authorization it
-// is called "a variant of itself". A race with another user ends the flow, so later assertions do
-// not run. A request that joins its rival's work, as with singleflight, can look like a lost
-// update.
+// A derived rival changes one record, and keeps the step's headers. It races only if the
+// application accepts it in place of the step. With Cookie or Authorization it is called "a variant
+// of itself". A race with another user ends the flow, so later assertions do not run. A request
+// that joins its rival's work, as with singleflight, can look like a lost update. A race is only
+// minor if its loser just raises a counter, or gets a new answer such as "already running".
 //
 // # Rollouts
 //
@@ -106,10 +131,16 @@
 // too. The old packages have other import paths, so use gob.RegisterName in place of gob.Register.
 // A program from outside the repository is not restarted.
 //
-// Side by side, programs call the old replica of another program, and a worker that blocks on its
-// queue may take a job before the other version meets it. A program that writes files gets no
-// second replica, here or in the row "across replicas". If Migrate runs on its disk, no program
-// gets one.
+// If the two versions add different records to a table, a deploy must leave each record that both
+// have, and no more records than their union. A second copy of a record is a finding, even if a
+// migration has added it. A deploy during a step must end like a deploy just before or just after
+// it. WellBehaved's checks of locks, deadlocks and statuses do not apply to a deploy.
+//
+// Side by side, the version that has served a step is suspended until the step's background work is
+// done, so that the other version takes its jobs. Programs call the old replica of another program,
+// and a worker that blocks on its queue may take a job before the other version meets it. A program
+// that writes files gets no second replica, here or in the row "across replicas". If Migrate runs
+// on its disk, no program gets one.
 //
 // # The approved file
 //
@@ -118,6 +149,15 @@
 // covers a bug that does the same harm in a run that late. In SQLite, a line for a crash covers
 // disk errors too. The table has one seed, so another seed or an edit can show an approved outcome
 // under a new cause.
+//
+// "approve plain repeats" covers only the doubled work, and not a half-written first try or a late
+// copy that undoes a later step. "in: STEP" restricts it to one step. An idempotency key is a
+// header or a field that is named like Idempotency-Key. The approval of a column, an index or a
+// constraint that a migration loses also covers the triggers and other objects lost in that run.
+//
+// An ignore line can rename a finding. The lines above it still match the earlier name, which is
+// why a new one goes last. If the file records a bug, -simtest.finding tries the faults of all
+// steps, unless you add -simtest.step.
 //
 // # Sizes
 //

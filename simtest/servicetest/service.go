@@ -74,7 +74,10 @@ type Service struct {
 	//
 	// The client sends one step at a time, once the work of the last one is done. It tries again
 	// after no answer, a status of 500 or more, 408, 409, 425 or 429, until Recovery has passed. It
-	// ignores the deadline of a request. The flow gets the last answer.
+	// ignores the deadline of a request. The flow gets the last answer. After eight tries the delay
+	// between them doubles, except during a recovery. If the wait for a recovery lets something
+	// expire, such as a login, it is shortened, and a finding may then be about work that is only
+	// late.
 	//
 	// A call of Connect is named after its method, as in "Orders/Pay", and one such as GetOrder or
 	// ListOrders is a read. An operation of GraphQL in JSON is named as in "mutation Pay", and a
@@ -95,12 +98,14 @@ type Service struct {
 	// order, one after the other.
 	//
 	// Other steps get rivals that are derived from their own values, so set this only for another
-	// login or a signed body. A nil function gives the step no rival.
+	// login or a signed body. A nil function gives the step no rival. A route without a query
+	// stands for all its steps, here, in Webhooks and in -simtest.step.
 	Rivals map[string]func(r *http.Request)
 	// Final lists the statuses after which it does not try again, such as 409 for "already done".
 	Final []int
 	// OrderIndependent says that every order of Requests must leave the same data as the listed
-	// one, as webhooks must, which arrive late and out of order. Their answers may differ.
+	// one, as webhooks must, which arrive late and out of order. Their answers may differ, and so
+	// may the order of appended records.
 	OrderIndependent bool
 	// SendsOnce is for a sender that never tries again, and sends no copies.
 	SendsOnce bool

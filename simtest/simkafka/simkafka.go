@@ -6,7 +6,8 @@
 //
 // It works with kafka-go, sarama and franz-go. Each request is an injection point, such as
 // kafka.produce.orders, kafka.fetch, kafka.offset-commit or kafka.join-group. Sessions expire in
-// virtual time, so a frozen consumer loses its partitions.
+// virtual time, so a frozen consumer loses its partitions. kafka-go and franz-go send from
+// goroutines of their own, so a crash window may name their requests without a line of your code.
 //
 // The package needs the deterministic runtime; see simtest.Main. The clients keep connections and
 // counters in package variables, so set simtest.Options.Isolate for processes that are functions.

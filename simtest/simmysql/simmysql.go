@@ -70,11 +70,11 @@ import (
 // variables that Schema and Setup leave.
 type Options struct {
 	// Schema is SQL that runs once. It may be a dump with DELIMITER, if each such delimiter ends
-	// its line.
+	// its line, and with GTIDs.
 	Schema string
 	// Setup runs once after Schema, outside the simulation. Use it for a migration tool. The DSN
 	// ends with "?parseTime=true&multiStatements=true". It has a loopback port of its own, which
-	// closes when Setup returns.
+	// closes when Setup returns. golang-migrate takes "mysql://" + dsn.
 	Setup func(ctx context.Context, dsn string) error
 	// Database is created first. Default "app". Programs may create others.
 	Database string

@@ -17,7 +17,8 @@
 // user's cache folder. It may be deleted.
 //
 // A finding names a table of a further database like tenant_*/notes. Create such databases in
-// Options.Setup, unless their creation is what you test.
+// Options.Setup, unless their creation is what you test. Requests on tables of the same name are
+// raced, whatever their databases.
 //
 // # Limits
 //
@@ -77,7 +78,9 @@ type Options struct {
 	Setup func(ctx context.Context, url string) error
 	// Database names the database of Schema, Setup and URL. The server then refuses a database that
 	// does not exist, as in production. Without it that database is postgres, and so is every
-	// unknown one. Set it if your programs have several.
+	// unknown one. Set it if your programs have several, or run CREATE DATABASE: otherwise a name
+	// means postgres before that statement and the new database after it, which can cause false
+	// findings.
 	Database string
 	// Addr is the host and port in the simulated network. Set it for code with a fixed address, or
 	// for a second server. Default postgres.invalid:5432.
