@@ -48,9 +48,8 @@ func (e *Engine) Health(ctx context.Context) (err error) {
 // Ready returns nil if this process can do its work, and otherwise the reason: it is closing
 // ([ErrClosed]), the database does not answer, a unique index is lost ([*IndexError]), the last
 // poll has failed, or every worker has a handler that ignores its cancellation or whose guard has
-// waited for four lock timeouts. It waits for one small query,
-// and suits a readiness probe. A paused topic, a backlog, or a change to any other
-// index does not fail it.
+// waited for four lock timeouts. It waits for one small query, and suits a readiness probe. A
+// paused topic, a backlog, or a change to any other index does not fail it.
 //
 // The indexes are checked in the background. A call answers from the last check, and starts the
 // next if that one is ten seconds old.

@@ -103,9 +103,12 @@ type SubscribeOptions struct {
 	// Timeout cancels a handler's context, with the cause ErrHandlerTimeout. If the handler then
 	// fails, its attempt has CodeHandlerTimeout and is retried as usual; it may snooze instead. The
 	// context has no deadline, so its Err is context.Canceled: test context.Cause. Default
-	// 30 minutes; NoTimeout for none. The third timeout of 30 minutes in a row fails the delivery,
-	// since a handler that needs longer would only repeat its work, unless the retries have no
-	// limit.
+	// 30 minutes; NoTimeout for none.
+	//
+	// If it is not set, the third timeout in a row fails the delivery, unless the retries have no
+	// limit: a handler that needs longer would only repeat its work. Any value that you set, even
+	// 30 minutes, makes a timeout an ordinary failure, and tells Engine.Health that events may
+	// wait that long for a handler.
 	//
 	// The time in which a guard of engine/idempotency waits does not count, and each rerun after a
 	// write conflict starts anew.

@@ -11,14 +11,24 @@ import (
 // Topic names a kind of event, and fixes the Go type of its data.
 //
 // Data is encoded like the documents of the store's database, with its registry and BSON options.
-// Publishing fails, and names the field, if a handler would get another value: for a private field
-// that is set, a number that would be rounded, a type that cannot be decoded, or a cycle. The tag
-// bson:"-" omits a field. A time keeps its instant to the millisecond, and a protobuf message
-// arrives equal.
+// A time arrives in UTC, to the millisecond, and a json.Number in its shortest form. A protobuf
+// message that is declared with its type arrives equal, with its oneofs and unknown fields.
 //
-// In an any, a map or a struct arrives as a map[string]any, and a slice as a []any. A value there
-// that needs its type to give the same JSON, such as a UUID, is refused. Data that is declared as a
-// bson.D, bson.M or bson.A has BSON's types throughout.
+// Publishing fails, and names the field, if a handler would get another value. Omit such a field
+// with the tag bson:"-", convert it, or register a codec. These are refused:
+//
+//   - a private field that is set, as in a big.Int or a netip.Addr, since BSON calls neither
+//     MarshalText nor MarshalJSON;
+//   - a number that would be rounded, or a uint64 above math.MaxInt64;
+//   - a type that cannot be decoded, a cycle, and data over 16 MiB less 16 KiB.
+//
+// A value in an any arrives with a generic type: map[string]any, []any, int32 or int64, time.Time
+// or []byte. A struct becomes a map with its bson names, or else its field names in lowercase. It
+// is refused if a field without a bson name has a json tag that gives another name or asks for a
+// string, unless the client sets UseJSONStructTags. So is a value that needs its type to give the
+// same JSON, such as a UUID, a json.RawMessage or a net.IP, unless it has a codec, and a protobuf
+// message that BSON cannot store whole. Data has BSON's types throughout if it is declared as a
+// bson.D, bson.M or bson.A, or if the client sets DefaultDocumentM.
 type Topic[T any] struct {
 	name string
 }
