@@ -148,6 +148,7 @@ func TestEqualDataUnderAKnownKeyIsADuplicateWhateverItsBytes(t *testing.T) {
 		eng := openOnDatabase(t, database.Client().Database(database.Name(), options.Database().SetRegistry(registry)))
 		if err := errors.Join(
 			publishTwice(t, eng, "map", []any{large}, []any{large}),
+			publishTwice(t, eng, "through JSON", map[string]any{"cents": 100}, map[string]any{"cents": 100.0}),
 			publishTwice(t, eng, "new field", payment{5}, newerPayment{Cents: 5}),
 			publishTwice(t, eng, "encrypted", secret("a"), secret("a")),
 			publishTwice(t, eng, "nil", (*payment)(nil), (*payment)(nil)),
@@ -158,6 +159,7 @@ func TestEqualDataUnderAKnownKeyIsADuplicateWhateverItsBytes(t *testing.T) {
 			publishTwice(t, eng, "other order", []int{1, 2}, []int{2, 1}),
 			publishTwice(t, eng, "other field", payment{5}, newerPayment{5, 1}),
 			publishTwice(t, eng, "other secret", secret("a"), secret("b")),
+			publishTwice(t, eng, "other number", map[string]any{"cents": 1<<53 + 1}, map[string]any{"cents": float64(1 << 53)}),
 			publishTwice(t, eng, "other type", "5", payment{}),
 		} {
 			if !errors.Is(err, engine.ErrKeyReused) {

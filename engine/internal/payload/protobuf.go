@@ -158,7 +158,10 @@ func (c wireCodec) DecodeValue(context bson.DecodeContext, r bson.ValueReader, v
 	if err := (proto.UnmarshalOptions{AllowPartial: true}).Unmarshal(wire, messageOf(v)); err != nil {
 		return err
 	}
-	return checkMessage(messageOf(v))
+	if err := checkMessage(messageOf(v)); err != nil {
+		return err
+	}
+	return checkWidths(wire, messageOf(v).ProtoReflect().Descriptor())
 }
 
 // decodeByNames fails if the document has a value that no field of the message has taken.

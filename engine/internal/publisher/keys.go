@@ -91,13 +91,23 @@ func sameFields(a, b bson.Raw) bool {
 	return bytes.Equal(a, b) || slices.EqualFunc(sortedFields(a), sortedFields(b), func(a, b bson.RawElement) bool {
 		first, second := a.Value(), b.Value()
 		switch {
-		case a.Key() != b.Key() || first.Type != second.Type:
+		case a.Key() != b.Key():
 			return false
+		case first.Type != second.Type:
+			return sameNumber(first, second)
 		case first.Type == bson.TypeEmbeddedDocument || first.Type == bson.TypeArray:
 			return sameFields(first.Value, second.Value)
 		}
 		return first.Equal(second)
 	})
+}
+
+// sameNumber compares numbers of different types. In an any, the type of a number changes on a way
+// through JSON.
+func sameNumber(a, b bson.RawValue) bool {
+	first, isNumber := a.AsFloat64OK()
+	second, isOther := b.AsFloat64OK()
+	return isNumber && isOther && first == second && a.AsInt64() == b.AsInt64()
 }
 
 func sortedFields(document bson.Raw) []bson.RawElement {

@@ -101,6 +101,24 @@ func TestAMessageIsReadByItsFieldNumbers(t *testing.T) {
 	}
 }
 
+func TestANumberThatIsTooWideForItsConsumerIsRefused(t *testing.T) {
+	for _, number := range []int64{-5, 1<<31 - 1} {
+		if got, err := reread[*wrapperspb.Int32Value](t, wrapperspb.Int64(number)); int64(got.GetValue()) != number || err != nil {
+			t.Errorf("%d: got %v, %v", number, got, err)
+		}
+	}
+	_, asInt32 := reread[*wrapperspb.Int32Value](t, wrapperspb.Int64(5_000_000_000))
+	_, asUint32 := reread[*wrapperspb.UInt32Value](t, wrapperspb.Int64(-5))
+	_, asBool := reread[*wrapperspb.BoolValue](t, wrapperspb.Int64(5))
+	wide, _ := proto.Marshal(wrapperspb.Int64(1 << 40))
+	_, inAList := reread[*structpb.ListValue](t, wrapperspb.Bytes(wide))
+	for _, err := range []error{asInt32, asUint32, asBool, inAList} {
+		if err == nil || !strings.Contains(err.Error(), "field 1 of the protobuf message does not fit") {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
 // Earlier releases have stored a simple message as they store this struct.
 func TestAMessageThatIsStoredByNamesArrivesWholeOrNotAtAll(t *testing.T) {
 	type duration struct{ Seconds, Nanos int64 }
