@@ -22,8 +22,9 @@ import (
 // its head has not moved for a minute, or for three poll intervals if that is longer:
 //
 //   - No worker takes the head, and no attempt of the topic ends.
-//   - The head keeps failing, or has failed for good and holds its key. An event of an unordered
-//     topic counts only while no later one has succeeded.
+//   - The head keeps failing: its failures and their backoff take that long. Or it has failed for
+//     good and holds its key. An event of an unordered topic counts only while no later one has
+//     succeeded.
 //   - Due events wait for a handler, for a minute beyond the Timeout if the group has set one. With
 //     NoTimeout that is 31 minutes. If nothing waits, a handler counts once it has ignored its
 //     timeout for a minute.

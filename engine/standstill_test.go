@@ -184,6 +184,45 @@ func TestHealthNamesABlockedKeyWhateverOtherKeysDo(t *testing.T) {
 	}
 }
 
+// failsOnce returns a handler that takes a time, except in the first attempt at "a1", which fails.
+func (s *fixture) failsOnce(takes time.Duration) func(context.Context, engine.Event[string]) error {
+	return func(ctx context.Context, e engine.Event[string]) error {
+		if e.Data == "a1" && e.Attempt == 1 {
+			return errors.New("a passing error")
+		}
+		return sim.Sleep(ctx, takes)
+	}
+}
+
+func TestARetryThatWaitsInAMovingBacklogIsHealthy(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		eng := s.engine(quietly("billing"))
+		s.subscribe(eng, keyOrdered, s.failsOnce(2*time.Second))
+		backlog := keyed("a1", "a2")
+		for key := range 300 {
+			backlog = append(backlog, engine.Message[string]{OrderingKey: fmt.Sprint(key)})
+		}
+		s.publishAll(eng, backlog...)
+		for range 8 {
+			s.wait(20 * time.Second)
+			s.wantHealthy(eng, "in the backlog")
+		}
+	})
+}
+
+func TestARetryGetsTheChosenTimeout(t *testing.T) {
+	for _, options := range []engine.SubscribeOptions{unset, keyOrdered} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			options.Timeout = 10 * time.Minute
+			eng := s.engine(quietly("billing"))
+			s.subscribe(eng, options, s.failsOnce(5*time.Minute))
+			s.publishAll(eng, keyed("a1", "a2")...)
+			s.wait(4 * time.Minute)
+			s.wantHealthy(eng, "while the retry runs")
+		})
+	}
+}
+
 func TestHealthIsNilWhileDelayedEventsRunOnTime(t *testing.T) {
 	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 		eng, seen := s.join(quietly("billing"), unset)
@@ -217,7 +256,11 @@ func TestHealthNamesADelayedHeadOnlyIfAnotherEventWaits(t *testing.T) {
 			s.wantHealthy(eng, "with a lone delayed event")
 			s.publishAll(eng, keyed("a2")...)
 			s.wait(2 * time.Minute)
-			s.wantStuck(eng, "is blocked by event "+ids[0]+", which is due at")
+			blocked := "is blocked"
+			if order.OrderByKey {
+				blocked = `has the ordering key "a" blocked`
+			}
+			s.wantStuck(eng, blocked+" by event "+ids[0]+", which is due at")
 		})
 	}
 }

@@ -195,7 +195,7 @@ type generatedResult struct {
 // drawn scripts. The quick run has only the second kind.
 func plansOf(i int, script calls.Script, sites []search.Site) [][]faults.Fault {
 	switch {
-	case i >= len(scripts()) && !isWhole():
+	case i >= len(scripts()) && !*whole:
 		return nil
 	case i >= len(scripts()):
 		return everyMishap(script, sites)
@@ -273,7 +273,7 @@ const quickScripts = 30
 func TestGeneratedCallsKeepEveryInvariant(t *testing.T) {
 	t.Parallel()
 	all := slices.Concat(scripts(), calls.Solos(scripts()), calls.Sequels())
-	if !isWhole() {
+	if !*whole {
 		all = all[:quickScripts]
 	}
 	results := make([]generatedResult, len(all))
@@ -312,7 +312,7 @@ func TestGeneratedCallsKeepEveryInvariant(t *testing.T) {
 	if fired <= planned/2 {
 		t.Errorf("only %d of %d faults have fired", fired, planned)
 	}
-	if !isWhole() {
+	if !*whole {
 		return
 	}
 	for _, kind := range calls.Kinds {

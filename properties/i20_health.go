@@ -129,26 +129,28 @@ func (v laneView) lastAttempt(d *Delivery) *Attempt {
 	return attempts[len(attempts)-1]
 }
 
-// keepsFailing reports whether the delivery has failed since the limit, and has not succeeded.
-func (v laneView) keepsFailing(d *Delivery) bool {
-	last := v.lastAttempt(d)
-	if last == nil || last.snoozed || last.Status == "success" {
-		return false
+// failures reports whether the delivery first failed before the limit and has not succeeded, and
+// whether its failures and their backoff alone have lasted that long.
+func (v laneView) failures(d *Delivery) (areOld, haveLasted bool) {
+	last, attempts := v.lastAttempt(d), v.AttemptsOf(d.ID)
+	if last == nil || last.snoozed || last.Status == "success" || attempts[d.retry.after].Status != "error" {
+		return false, false
 	}
-	attempts := v.AttemptsOf(d.ID)
-	return attempts[d.retry.after].Status == "error" && v.isOld(max(attempts[0].EndedAt, d.retry.at))
+	since := max(attempts[0].EndedAt, d.retry.at)
+	return v.isOld(since), v.isOld(since) && max(last.EndedAt, last.Due)-since >= v.limit
 }
 
 // blockedBy says how a lane's head blocks it, or returns "".
 func (v laneView) blockedBy(lane []*Delivery) string {
 	head, last := lane[0], v.lastAttempt(lane[0])
 	holdsUp := slices.ContainsFunc(lane[1:], v.isOverdue)
+	_, keepsFailing := v.failures(head)
 	switch {
 	case head.Terminal() && v.isOld(head.Ended):
 		return "has failed and holds its key"
 	case head.Terminal() || last == nil:
 		return ""
-	case (v.sub.Ordered || v.sub.ByKey) && v.keepsFailing(head):
+	case (v.sub.Ordered || v.sub.ByKey) && keepsFailing:
 		return "keeps failing"
 	case !holdsUp || last.Status != "pending":
 		return ""
@@ -195,8 +197,9 @@ func (v laneView) moves() bool {
 
 func (v laneView) laneMoves(lane []*Delivery, othersEnd bool) bool {
 	head, last := lane[0], v.lastAttempt(lane[0])
+	hasOldFailure, _ := v.failures(head) // which counts if the topic has only failures
 	switch {
-	case v.blockedBy(lane) != "" || v.keepsFailing(head):
+	case v.blockedBy(lane) != "" || (hasOldFailure && !v.sub.Ordered):
 		return false
 	case head.Terminal():
 		return true

@@ -197,7 +197,7 @@ func TestEveryLimitIsPassedAtItsRealSize(t *testing.T) {
 		}
 	}
 	for _, l := range limits {
-		if l.value >= 1000 && !isWhole() {
+		if l.value >= 1000 && !*whole {
 			continue
 		}
 		t.Run(l.name, func(t *testing.T) {
@@ -209,7 +209,7 @@ func TestEveryLimitIsPassedAtItsRealSize(t *testing.T) {
 				}
 			}
 			// A thousand processes take seconds, so only the long job has more runs of late events.
-			if isWhole() && (l.name != "late events" || long.Asked()) {
+			if *whole && (l.name != "late events" || long.Asked()) {
 				l.run(t, l.value)
 				l.run(t, l.value-1)
 			}

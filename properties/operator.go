@@ -41,8 +41,8 @@ type retry struct {
 	// afterTakeover says that the delivery had ended when another group took over, and that this or
 	// an earlier retry came later.
 	afterTakeover bool
-	// givenUpUntil is the step of the latest retry before which an operator had skipped or dismissed
-	// the delivery, which lets its event go and frees its key. It is zero if there was none.
+	// givenUpUntil is the step of the latest retry before which an operator had skipped or
+	// dismissed the delivery, which lets its event go and frees its key. Zero means none.
 	givenUpUntil int
 }
 

@@ -22,29 +22,26 @@ import (
 // What all tests of the engine share: how much they search, and how they report a failure.
 
 var (
-	wholeFlag = flag.Bool("whole", false, "run the whole search, which takes minutes, in place of the quick set")
-	renew     = flag.Bool("renew", false, "run the whole search, and choose the quick set anew")
-	seeds     = flag.Uint64("seeds", 0, "schedules for each row and variant of the crash table; by default 2, and 25 with -whole")
+	whole = flag.Bool("whole", false, "run the whole search, which takes minutes, in place of the quick set")
+	renew = flag.Bool("renew", false, "run the whole search, and choose the quick set anew")
+	seeds = flag.Uint64("seeds", 0, "schedules for each row and variant of the crash table; by default 2, and 25 with -whole")
 )
 
 func TestMain(m *testing.M) {
 	gcpolicy.CollectSeldom()
 	if os.Getenv("RAPID_SEED") == "" {
-		_ = flag.Set("rapid.seed", "1") // the command line is parsed later, and wins
+		_ = flag.Set("rapid.seed", "1") // the command line wins
 	}
-	goleak.VerifyTestMain(m)
-}
-
-// isWhole reports whether the whole search runs. The slow tests of .ci/long include it, and so does
-// every flag that changes a part of it, so that what was asked for is not skipped.
-func isWhole() bool {
-	return *wholeFlag || *renew || long.Asked() || huntsMutants() ||
+	flag.Parse()
+	// A flag that changes a part of the whole search implies it, so that the part is not skipped.
+	*whole = *whole || *renew || long.Asked() || huntsMutants() ||
 		*everyOccurrence || *pairs || *sweepSeed != sweep.Usual || *callsSeed != 1
+	goleak.VerifyTestMain(m)
 }
 
 // onlyInWholeSearch skips the test in the quick run, and otherwise runs it in parallel.
 func onlyInWholeSearch(t *testing.T) {
-	if !isWhole() {
+	if !*whole {
 		t.Skip("SKIP: part of the whole search; add -whole")
 	}
 	t.Parallel()
@@ -55,7 +52,7 @@ func schedules() uint64 {
 	switch {
 	case *seeds > 0:
 		return *seeds
-	case isWhole():
+	case *whole:
 		return 25
 	}
 	return 2

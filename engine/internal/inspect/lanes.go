@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
@@ -12,6 +13,14 @@ import (
 type lane struct {
 	lifecycle.Head
 	holdsUp bool
+}
+
+// blocked says what the head blocks, in words that can follow the topic's name.
+func (l lane) blocked() string {
+	if l.Key.Ordered {
+		return fmt.Sprintf("has the ordering key %.100q blocked", l.Key.Name)
+	}
+	return "is blocked"
 }
 
 // findLanes returns the lanes that may be stuck: those with the work that has been due longest, and

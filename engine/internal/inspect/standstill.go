@@ -139,7 +139,7 @@ func (t *check) judge(l lane) {
 			t.judgeHandler(lifecycle.Head{Last: t.Leased[running]}, true)
 		}
 	case t.since(last.DueAt) <= -t.patience && l.holdsUp && (last.Snoozed || last.Number == 1):
-		t.report(Delayed, l.Head, "is blocked by event %s, which is due at %s", l.EventID, last.DueAt.Time().UTC().Format(time.RFC3339))
+		t.report(Delayed, l.Head, "%s by event %s, which is due at %s", l.blocked(), l.EventID, last.DueAt.Time().UTC().Format(time.RFC3339))
 	}
 	t.judgeFailures(l)
 }
@@ -160,9 +160,9 @@ func (t *check) judgeHandler(head lifecycle.Head, holdsUp bool) {
 	}
 }
 
-// judgeFailures reports a head that has been failing since the patience began. An event of an
-// unordered topic holds nothing up, so it counts only while no later one has succeeded, or runs
-// slowly and may yet.
+// judgeFailures reports a head whose failures and backoff have lasted for the patience. The time in
+// which its retry waits for a worker, or runs, is judged like that of any attempt. Other failures
+// hold nothing up, so they count only while no later event has succeeded, or runs and may yet.
 func (t *check) judgeFailures(l lane) {
 	failed := l.LastFailure()
 	since := max(l.First.EndedAt, l.UpdatedAt) // an operator's retry starts anew
@@ -174,12 +174,13 @@ func (t *check) judgeFailures(l lane) {
 	mayYetSucceed := func(a lifecycle.Attempt) bool {
 		return t.isRunning(a) && a.StartedAt < lifecycle.After(since, t.patience)
 	}
+	keepsFailing := max(failed.EndedAt, l.Last.DueAt) >= lifecycle.After(since, t.patience)
 	switch {
+	case t.Policy.Ordered && keepsFailing:
+		t.report(Failing, l.Head, "%s by event %s, whose attempt %d has failed", l.blocked(), l.EventID, failed.Number)
 	case t.Policy.Ordered:
-		t.report(Failing, l.Head, "is blocked by event %s, whose attempt %d has failed", l.EventID, failed.Number)
-	case l.Key.Ordered:
-		t.report(Failing, l.Head, "has the ordering key %.100q blocked by event %s, whose attempt %d has failed: %.200q",
-			l.Key.Name, l.EventID, failed.Number, message)
+	case l.Key.Ordered && keepsFailing:
+		t.report(Failing, l.Head, "%s by event %s, whose attempt %d has failed: %.200q", l.blocked(), l.EventID, failed.Number, message)
 	case l.OrderKey.After(t.Furthest.OrderKey) && !hasJustSucceeded && !slices.ContainsFunc(t.Leased, mayYetSucceed):
 		t.report(Failing, l.Head, "has only failures, from event %s on: %.200q", l.EventID, message)
 	}

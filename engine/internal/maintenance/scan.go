@@ -58,7 +58,7 @@ func (m *Maintenance) repairPage(ctx context.Context, page []lifecycle.Delivery)
 		return found, err
 	}
 	m.round.after = ""
-	// The margin covers the error of the estimate, and the successes that were left to their workers.
+	// The margin covers the estimate's error, and the successes that were left to their workers.
 	checked := lifecycle.After(m.round.began, -max(m.LockTimeout, m.settleTime()))
 	for _, topic := range m.round.topics {
 		topic.Scans.RepairedUntil = checked
