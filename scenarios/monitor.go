@@ -18,15 +18,13 @@ func (r replica) monitor(ctx context.Context, m *member) error {
 		world.RecordTask(journal.Remarked, world.Current(), &journal.Remark{Text: text, Detail: detail})
 	}
 	for m.process.Sleep(ctx, r.HealthEvery) == nil {
-		if m.subscriptions == nil {
-			continue
-		}
+		isMember := m.subscriptions != nil
 		remark(protocol.AsksHealth, groupNames[r.group])
 		err := m.engine.Health(ctx)
 		if errors.Is(err, engine.ErrClosed) {
 			break
 		}
-		if topics, ok := stuckTopics(err); ok && m.subscriptions != nil {
+		if topics, ok := stuckTopics(err); ok && isMember && m.subscriptions != nil {
 			remark(protocol.HealthNames, strings.Join(topics, " "))
 		}
 	}
