@@ -45,24 +45,3 @@ func TestGuidanceBuildsOnNovelCasesUntilTheBudgetIsSpent(t *testing.T) {
 		t.Errorf("complete: %t, error: %v, most faults: %d", complete, err, maxFaultsSeen)
 	}
 }
-
-func TestTreeVisitsEachStateOnceAndFindsTheFailure(t *testing.T) {
-	sumOfThree := func(failing int) Walk {
-		return Tree(100, func(choose Chooser[[2]int]) bool {
-			sum := 0
-			for step := range 3 {
-				take := choose(2, func() [2]int { return [2]int{step, sum} })
-				if sum += take; take < 0 {
-					return false
-				}
-			}
-			return sum == failing
-		})
-	}
-	if walk := sumOfThree(-1); walk.States != 1+2+3 || walk.Truncated {
-		t.Errorf("without a failure: %+v", walk)
-	}
-	if walk := sumOfThree(3); !slices.Equal(walk.Choices, []int{1, 1, 1}) {
-		t.Errorf("with a failure: %+v", walk)
-	}
-}

@@ -92,17 +92,13 @@ func cases(seed uint64) search.Space[Case] {
 
 // Run searches until Runs or one of the Limits is reached.
 func (r Random) Run() (*Search, error) {
-	return runCases(r.strategy(), r.Shard, r.Limits, loads(r.Bug))
+	return runCases(r.strategy(), r.Shard, r.Limits, r.Bug)
 }
 
-func loads(bug scenarios.Bug) func(Case) Subject {
-	return func(c Case) Subject { return Load{c.Workload, bug} }
-}
-
-func runCases(strategy search.Strategy[Case], shard Shard, limits Limits, subjectOf func(Case) Subject) (*Search, error) {
+func runCases(strategy search.Strategy[Case], shard Shard, limits Limits, bug scenarios.Bug) (*Search, error) {
 	all, tally := &Search{Covered: NewCovered()}, newTally(limits)
 	err := search.Run(strategy, search.Shard(shard), func(c Case) (*Search, error) {
-		subject := subjectOf(c)
+		subject := Load{c.Workload, bug}
 		outcome, err := subject.Run(c.Plan, c.Seed)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.Plan, err)
@@ -157,22 +153,5 @@ type Coverage struct {
 
 // Run searches until Runs or one of the Limits is reached.
 func (c Coverage) Run() (*Search, error) {
-	return runCases(cases(c.Seed).Guided(c.Runs), Shard{}, c.Limits, loads(c.Bug))
-}
-
-// Plans runs one subject under random plans.
-type Plans struct {
-	Subject Subject
-	Terrain Terrain
-	Seed    uint64
-	Runs    int
-	Limits  Limits
-}
-
-// Run searches until Runs or one of the Limits is reached.
-func (p Plans) Run() (*Search, error) {
-	plans := search.Space[Case]{Seed: p.Seed, Generate: func(s search.Source) Case {
-		return Case{Plan: DrawPlanIn(s, p.Terrain, DrawSwarm(s)), Seed: search.Seed(s)}
-	}}
-	return runCases(plans.Random(p.Runs), Shard{}, p.Limits, func(Case) Subject { return p.Subject })
+	return runCases(cases(c.Seed).Guided(c.Runs), Shard{}, c.Limits, c.Bug)
 }

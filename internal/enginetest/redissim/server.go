@@ -3,8 +3,6 @@ package redissim
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -229,16 +227,4 @@ func (s *Server) Check() error {
 		return redisport.ErrEvicts
 	}
 	return s.refusal
-}
-
-// Dump returns the server's state as text, for comparing two servers. It lists the keys in sorted
-// order, then the write that a failover would lose first.
-func (s *Server) Dump() (lines []string) {
-	for _, key := range slices.Sorted(maps.Keys(s.values)) {
-		lines = append(lines, fmt.Sprint(key, s.values[key]))
-	}
-	if len(s.undo) > 0 {
-		lines = append(lines, fmt.Sprint("undo ", s.undo[len(s.undo)-1]))
-	}
-	return append(lines, fmt.Sprint(s.incarnation, s.offset, s.refusal))
 }

@@ -92,11 +92,7 @@ func (t *Table) Examples() []Cell {
 	return examples
 }
 
-// AddExample takes the examples in their order, and reports whether this one is a new finding.
-func (t *Table) AddExample(example Cell, crash window.Window) bool {
-	return t.addExample(Finding{Cell: example, Crash: crash})
-}
-
+// addExample takes the examples in their order, and reports whether this one is a new finding.
 func (t *Table) addExample(example Finding) bool {
 	if i := slices.IndexFunc(t.Findings, example.repeats); i >= 0 {
 		t.Findings[i].Cells = append(t.Findings[i].Cells, example.Cell)
