@@ -165,3 +165,21 @@ func TestEncodedRecordWithAnIDIsNotTakenForChecked(t *testing.T) {
 	}, "/upload"))
 	mustContain(t, fmt.Sprint(report, err), "not checked, since they differ even without a fault: redis:file.value")
 }
+
+func TestRepeatsThatAStandardMakesHarmlessAreNoOutcome(t *testing.T) {
+	wantOutcomes(t, only(faults.Crash), onRedis(func(_ *redis.Client, r *http.Request) error {
+		for _, c := range []struct{ method, path, body string }{
+			{http.MethodPost, "/token", `{"grant_type": "client_credentials"}`},
+			{http.MethodPost, "/graphql", `{"query": "{ template { text } }"}`},
+			{http.MethodPut, "/drafts/welcome", "Hello"},
+		} {
+			request, _ := http.NewRequestWithContext(r.Context(), c.method, "http://mail.example"+c.path, strings.NewReader(c.body))
+			answer, err := http.DefaultClient.Do(request)
+			if err != nil {
+				return err
+			}
+			answer.Body.Close()
+		}
+		return nil
+	}, "/pay"))
+}

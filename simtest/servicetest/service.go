@@ -107,12 +107,13 @@ type Service struct {
 
 	// Hosts names outside HTTP services, such as "bank.example". Each answers with the status 200
 	// and an empty object, unless it has a handler in Replies. Calls that get a status below 400
-	// are part of the outcome. Of GET and HEAD, it has only whether they were made.
+	// are part of the outcome. Of a read, it has only whether it was made: GET, HEAD, OPTIONS, a
+	// GraphQL query, or a request for a token by client credentials. Equal PUTs or DELETEs count once.
 	Hosts   []string
 	Replies map[string]http.Handler
-	// IdempotencyKeys has the header, such as "Idempotency-Key", by which a host recognizes a
-	// repeat. The host then replays its answer, and the call does not count. A repeat with another
-	// body is an outcome, since a real host may refuse it.
+	// IdempotencyKeys has the header or the field, such as "Idempotency-Key", by which a host
+	// recognizes a repeat. The host then replays its answer, and the call does not count. A repeat
+	// with another body is an outcome, since a real host may refuse it.
 	IdempotencyKeys map[string]string
 	// Webhooks names the steps that the flow sends on behalf of a host, such as "POST /webhook". If
 	// one has an ID from an answer in Replies, it races with the step that has got that answer,

@@ -31,6 +31,7 @@ var layers = [][]string{
 	{"internal/backend"},
 	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/calltimeout", "internal/enginetest/samplecodec", "internal/enginetest/storetest"},
 	{"internal/tables", "internal/stress"},
+	{"internal/core/outbound"},
 	{"internal/core/runner", "internal/core/diagnose", "internal/core/watchdog"},
 	{"internal/core/timeline", "internal/core/finding", "internal/core/history", "internal/core/outcome", "internal/core/window", "internal/core/diskstate", "internal/core/shipped"},
 	{"internal/core/search"},

@@ -7,13 +7,11 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
-	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -53,24 +51,22 @@ type host struct {
 	name   string
 	// count is that of the requests for a failure that it has dealt with.
 	count int
-	// answers has those to replay, by their idempotency keys.
-	answers map[string]keptAnswer
-}
-
-type keptAnswer struct {
-	call   state.Record
-	answer *httptest.ResponseRecorder
+	// ledger has the calls that have had an effect, with the answers to replay.
+	ledger outbound.Ledger[*httptest.ResponseRecorder]
 }
 
 func (h *host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	call := h.recordOf(r)
-	key := r.Header.Get(h.player.app.IdempotencyKeys[h.name])
+	call := outbound.HTTP(h.name, r, traffic.RawBodyOf(r))
+	call.UseKey(h.player.app.IdempotencyKeys[h.name])
+	if call.Key != "" { // a host of the test keeps its keys by path
+		call.Key = r.URL.Path + " " + call.Key
+	}
 	var answer *httptest.ResponseRecorder
-	h.player.Run.Serve(func([]*history.Call) { answer = h.knownAnswer(r, call, key) })
+	h.player.Run.Serve(func([]*history.Call) { answer = h.knownAnswer(call) })
 	if answer == nil {
 		answer = httptest.NewRecorder()
 		traffic.Reply(h.player.app.Replies[h.name], answer, r)
-		h.player.Run.Serve(func([]*history.Call) { h.answered(r, call, key, answer) })
+		h.player.Run.Serve(func([]*history.Call) { h.answered(r, call, answer) })
 	}
 	maps.Copy(w.Header(), answer.Header())
 	w.WriteHeader(answer.Code)
@@ -110,56 +106,39 @@ func (h *host) declines() bool {
 }
 
 // knownAnswer returns the answer to a call that has no effect, or nil.
-func (h *host) knownAnswer(r *http.Request, call state.Record, key string) *httptest.ResponseRecorder {
-	if !traffic.IsRead(r.Method) && h.declines() {
+func (h *host) knownAnswer(call *outbound.Call) *httptest.ResponseRecorder {
+	if call.IsRead {
+		return nil
+	}
+	if h.declines() {
 		answer := httptest.NewRecorder()
 		traffic.Decline(answer)
 		return answer
 	}
-	kept, isRepeat := h.answers[r.URL.Path+" "+key]
-	if isRepeat && !traffic.IsRead(r.Method) && !outcome.SameContent(kept.call, call) {
-		h.reusedKeys[call.Source] = true
+	match, answer := h.ledger.Find(call)
+	switch match {
+	case outbound.ReusedKey: // that is an outcome, and a refusal would only add its consequences
+		h.reusedKeys[call.Record.Source] = true
+	case outbound.SameResource: // the test's handler may keep that resource, so it gets the call
+		return nil
 	}
-	return kept.answer
+	return answer
 }
 
-func (h *host) answered(r *http.Request, call state.Record, key string, answer *httptest.ResponseRecorder) {
-	known := func(other state.Record) bool { return other.Source == call.Source }
-	if answer.Code >= http.StatusBadRequest || (traffic.IsRead(r.Method) && slices.ContainsFunc(h.calls, known)) {
+func (h *host) answered(r *http.Request, call *outbound.Call, answer *httptest.ResponseRecorder) {
+	record := call.Record
+	if call.IsRead {
+		record = state.New(state.Read, record.Source)
+	}
+	known := func(other state.Record) bool { return other.Source == record.Source }
+	match, _ := h.ledger.Find(call)
+	if answer.Code >= http.StatusBadRequest || match == outbound.SameResource || (call.IsRead && slices.ContainsFunc(h.calls, known)) {
 		return
 	}
-	h.calls = append(h.calls, call)
-	reply := observed.HostReply{At: h.player.Run.Advance(), Asked: fmt.Sprint(r.URL, call.Values), Body: answer.Body.String()}
+	h.calls = append(h.calls, record)
+	reply := observed.HostReply{At: h.player.Run.Advance(), Asked: fmt.Sprint(r.URL, record.Values), Body: answer.Body.String()}
 	h.player.seen.HostReplies = append(h.player.seen.HostReplies, reply)
-	if key == "" || traffic.IsRead(r.Method) {
-		return
-	}
-	if h.answers == nil {
-		h.answers = map[string]keptAnswer{}
-	}
-	h.answers[r.URL.Path+" "+key] = keptAnswer{call, answer}
-}
-
-func (h *host) recordOf(r *http.Request) state.Record {
-	call := state.New(state.Call, r.Method+" "+h.name+state.General(r.URL.Path))
-	if traffic.IsRead(r.Method) {
-		call.Kind = state.Read
-		return call
-	}
-	call.Set(state.KeyField, r.URL.Path)
-	setForm(&call, r.URL.RawQuery)
-	switch body := string(traffic.BodyOf(r)); {
-	case strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded"):
-		setForm(&call, body)
-	case body != "":
-		call.Values = append(call.Values, state.Value{Text: body, Type: r.Header.Get("Content-Type")})
-	}
-	return call
-}
-
-func setForm(call *state.Record, text string) {
-	form, _ := url.ParseQuery(text) // a damaged form counts as far as it goes
-	for _, name := range slices.Sorted(maps.Keys(form)) {
-		call.Set(name, strings.Join(form[name], ","))
+	if !call.IsRead {
+		h.ledger.Add(call, answer)
 	}
 }

@@ -5,11 +5,10 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -22,46 +21,11 @@ func GraphQL(body string) *Call {
 	if request.Query == "" && request.OperationName != "" { // the server has its text
 		return &Call{Name: "operation " + state.Safe(request.OperationName), Result: graphQLResult, Passing: http.StatusConflict}
 	}
-	for _, op := range operationsOf(request.Query) {
-		if request.OperationName == "" || request.OperationName == op.name {
-			return &Call{Name: op.kind + " " + cmp.Or(op.name, op.firstField), IsRead: op.kind != "mutation", Result: graphQLResult, Passing: http.StatusConflict}
-		}
+	op, ok := outbound.OperationIn(request.Query, request.OperationName)
+	if !ok {
+		return nil
 	}
-	return nil
-}
-
-type operation struct{ kind, name, firstField string }
-
-// graphQLToken matches a string, a comment, a name or a bracket.
-var graphQLToken = regexp.MustCompile(`(?s)""".*?"""|"(?:\\.|[^"\\])*"|#[^\n]*|@?\w+|[{}()]`)
-
-// operationsOf lists those of a document, and leaves out its fragments.
-func operationsOf(document string) (all []operation) {
-	var op operation
-	var open []string
-	for _, token := range graphQLToken.FindAllString(document, -1) {
-		switch {
-		case strings.ContainsAny(token[:1], `"#@`):
-		case token == "{", token == "(":
-			open = append(open, token)
-		case token == "}", token == ")":
-			open = open[:max(0, len(open)-1)]
-		case len(open) == 0 && op.kind == "":
-			op.kind = token
-		case len(open) == 0:
-			op.name = token
-		case open[0] == "{":
-			op.firstField = cmp.Or(op.firstField, token)
-		}
-		if token == "}" && len(open) == 0 {
-			op.kind = cmp.Or(op.kind, "query")
-			all = append(all, op)
-			op = operation{}
-		}
-	}
-	return slices.DeleteFunc(all, func(op operation) bool {
-		return op.firstField == "" || !slices.Contains([]string{"query", "mutation", "subscription"}, op.kind)
-	})
+	return &Call{Name: op.Kind + " " + cmp.Or(op.Name, op.FirstField), IsRead: op.Kind != "mutation", Result: graphQLResult, Passing: http.StatusConflict}
 }
 
 // graphQLStatuses has the usual codes of errors. The others have 500.

@@ -2,13 +2,13 @@ package protocol
 
 import (
 	"cmp"
-	"encoding/binary"
 	"encoding/json"
 	"net/http"
 	"regexp"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
@@ -27,7 +27,7 @@ func RPC(path string, header http.Header) *Call {
 	isRead := grpcRead.MatchString(name) && !strings.Contains(name, "OrCreate")
 	call := &Call{Name: state.Safe(name), IsRead: isRead, Values: framedValues, Passing: statusCanceled}
 	switch contentType := header.Get("Content-Type"); {
-	case strings.HasPrefix(contentType, "application/grpc"):
+	case outbound.IsGRPC(header):
 		call.Result = grpcResult
 	case strings.HasPrefix(contentType, "application/connect+"):
 		call.Result = streamResult
@@ -43,29 +43,8 @@ func RPC(path string, header http.Header) *Call {
 	return call
 }
 
-// unframed reads each message, which follows its flags and its length. gRPC-Web and the streams of
-// Connect have their status in a last frame.
-func unframed(body string) (messages []string, last string) {
-	const headerSize, isCompressed = 5, 1
-	for len(body) >= headerSize {
-		flags := body[0]
-		length := uint64(binary.BigEndian.Uint32([]byte(body[1:headerSize])))
-		end := min(headerSize+length, uint64(len(body)))
-		content := body[headerSize:end]
-		if flags&isCompressed != 0 {
-			content = decompressed("gzip", content)
-		}
-		if flags > isCompressed {
-			return messages, content
-		}
-		messages = append(messages, content)
-		body = body[end:]
-	}
-	return messages, ""
-}
-
 func framedValues(body string) (values []string) {
-	messages, _ := unframed(body)
+	messages, _ := outbound.Unframed(body)
 	for _, message := range messages {
 		values = append(values, outcome.ProtobufValues(message)...)
 	}
@@ -105,7 +84,7 @@ func resultOf(code, text string) Result {
 
 // grpcResult also looks at the header, since an answer without a message may have no trailer.
 func grpcResult(reply history.Reply) Result {
-	_, last := unframed(reply.Body)
+	_, last := outbound.Unframed(reply.Body)
 	ofWeb := http.Header{}
 	for line := range strings.Lines(last) {
 		name, value, _ := strings.Cut(line, ":")
@@ -121,7 +100,7 @@ func grpcResult(reply history.Reply) Result {
 func unaryResult(history.Reply) Result { return Result{Status: http.StatusOK} }
 
 func streamResult(reply history.Reply) Result {
-	_, last := unframed(reply.Body)
+	_, last := outbound.Unframed(reply.Body)
 	var end struct {
 		Error *struct{ Code, Message string }
 	}

@@ -4,13 +4,10 @@
 package protocol
 
 import (
-	"compress/gzip"
-	"compress/zlib"
-	"io"
 	"net/http"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 )
 
 // Call is the meaning of a request.
@@ -36,23 +33,5 @@ type Result struct {
 
 // Decompressed undoes a Content-Encoding. It returns any other body as it is.
 func Decompressed(header http.Header, body string) string {
-	return decompressed(header.Get("Content-Encoding"), body)
-}
-
-func decompressed(encoding, body string) string {
-	var reader io.Reader
-	var err error
-	switch strings.ToLower(encoding) {
-	case "gzip":
-		reader, err = gzip.NewReader(strings.NewReader(body))
-	case "deflate":
-		reader, err = zlib.NewReader(strings.NewReader(body))
-	default:
-		return body
-	}
-	if err != nil {
-		return body
-	}
-	plain, _ := io.ReadAll(reader) // a damaged body counts as far as it goes
-	return string(plain)
+	return outbound.Decompressed(header.Get("Content-Encoding"), body)
 }

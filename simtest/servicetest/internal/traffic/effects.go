@@ -85,9 +85,14 @@ func (t *Traffic) noteOvertaking(by *Request) {
 // BodyOf returns the body of a request to an outside host without its compression, and leaves it
 // readable as it was.
 func BodyOf(r *http.Request) []byte {
+	return []byte(protocol.Decompressed(r.Header, string(RawBodyOf(r))))
+}
+
+// RawBodyOf is BodyOf with the compression.
+func RawBodyOf(r *http.Request) []byte {
 	raw, _ := io.ReadAll(r.Body) // it is in memory
 	r.Body = io.NopCloser(bytes.NewReader(raw))
-	return []byte(protocol.Decompressed(r.Header, string(raw)))
+	return raw
 }
 
 // IsRead reports whether a request is meant to change nothing.
