@@ -69,7 +69,10 @@ func (s *chaosOptions) define(f flagSet) {
 }
 
 // serviceFlags are those of defineService that need --worker.
-var serviceFlags = []string{"publish", "uri-env", "concurrency", "known", "ignore", "url-env", "mock", "allow", "idempotency-header"}
+var serviceFlags = []string{
+	"publish", "uri-env", "concurrency", "known", "ignore", "url-env", "mock", "allow",
+	"idempotency-header", "idempotency-field", "unguarded",
+}
 
 // defineService defines the flags that describe a user's service.
 func defineService(f flagSet, s *chaos.Config) {
@@ -94,6 +97,8 @@ func defineService(f flagSet, s *chaos.Config) {
 	f.custom("mock", "HOST=URL", "", "your server, which answers a host or a --url-env; repeatable", routes.AddMock)
 	f.custom("allow", "HOST[:PORT]", "", "let your service connect there, unrecorded; repeatable", routes.Allow)
 	f.custom("idempotency-header", "NAME", "", "header with an idempotency key, beside Idempotency-Key; repeatable", routes.AddKeyHeader)
+	f.custom("idempotency-field", "NAME", "", "field of a body or a query with an idempotency key; repeatable", routes.AddKeyField)
+	f.toggle(&s.Service.Unguarded, "unguarded", "run even if direct calls to real providers cannot be stopped")
 	f.custom("known", "LINE", "", "a failure that does not fail the run; repeatable", s.Known.Add)
 	var approvals outcome.Approvals
 	f.custom("ignore", "NAME", "", "collection, field or call that is not compared; repeatable", func(name string) error {

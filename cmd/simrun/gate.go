@@ -40,10 +40,11 @@ flags. The last three sections check Fencepost's own engine.
               shuffle, seed
   chaos       "simrun chaos": scenario, variant, duration, seed, workers,
               worker, publish, load, database, uri-env, concurrency, mongodb,
-              known, ignore
+              known, ignore, unguarded, and the flags for calls
   table       "simrun table" on real processes: mongodb, variant, worker,
               publish, publisher, queue, workers, database, uri-env,
-              concurrency, single-faults, parallel, only, known, ignore
+              concurrency, single-faults, parallel, only, known, ignore,
+              real-time, unguarded, and the flags for calls
   scenarios   "simrun --scenario": names, variants, runs, seed, schedule, guard
   search      "simrun explore": strategy, runs, seed, depth, coverage, exercised
   mutants     "simrun mutants": a list of names, or all. A mutant that can be

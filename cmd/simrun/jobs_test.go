@@ -4,6 +4,7 @@ package main
 // worker leases. The flag -flaw plants a bug that only one hazard or one guarantee shows.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
@@ -32,6 +34,11 @@ func (s testService) publishJobs(ctx context.Context, db *mongo.Database) error 
 	for number := range count {
 		for topic := range strings.SplitSeq(s.topics, ",") {
 			jobs = append(jobs, bson.M{"_id": fmt.Sprint(topic, "-", number), "paidCents": 0, "topic": topic, "status": "open", "due": time.Now(), "createdAt": time.Now()})
+		}
+	}
+	if s.flaw == "credits" {
+		if _, err := db.Collection("accounts").InsertOne(ctx, bson.M{"_id": jobs[0]["_id"], "balance": 0}); err != nil {
+			return err
 		}
 	}
 	_, err = db.Collection("jobs").InsertMany(ctx, jobs)
@@ -58,11 +65,14 @@ func (s testService) workOnJobs(ctx context.Context, db *mongo.Database) error {
 			}
 		})
 	}
-	for range 4 {
+	for i := range 4 {
+		if i > 0 && (s.flaw == "relay" || s.flaw == "ends-batch") {
+			break
+		}
 		workers.Go(func() {
 			for polling.Err() == nil {
 				err := s.runJob(db)
-				if _, ok := errors.AsType[mongo.CommandError](err); ok && s.flaw == "stops-polling" {
+				if errors.Is(err, errPoll) {
 					stop()
 				}
 				if err != nil { // there is none, or a fault has hit it
@@ -74,6 +84,43 @@ func (s testService) workOnJobs(ctx context.Context, db *mongo.Database) error {
 	<-ctx.Done()
 	if !s.abrupt {
 		workers.Wait()
+	}
+	return nil
+}
+
+// errPoll ends the polling of a worker with the flaw "stops-polling".
+var errPoll = errors.New("the poll has failed")
+
+// runBatch reads all open jobs. A relay claims none, and ends each after its handler. A worker with
+// the flaw "ends-batch" claims all, and ends all after the first.
+func (s testService) runBatch(ctx context.Context, db *mongo.Database) error {
+	jobs, open := db.Collection("jobs"), bson.M{"status": "open", "due": bson.M{"$lte": time.Now()}}
+	var batch []testJob
+	cursor, err := jobs.Find(ctx, open)
+	if err == nil {
+		err = cursor.All(ctx, &batch)
+	}
+	if err != nil || len(batch) == 0 {
+		return cmp.Or(err, mongo.ErrNoDocuments)
+	}
+	if s.flaw == "ends-batch" {
+		claimed, err := jobs.UpdateMany(ctx, open, bson.M{"$set": bson.M{"due": time.Now().Add(jobLease)}})
+		if err != nil || claimed.ModifiedCount == 0 {
+			return err
+		}
+	}
+	for _, job := range batch {
+		time.Sleep(300 * time.Millisecond) // longer than between two polls
+		if err := s.handleJob(ctx, db, job); err != nil {
+			return err
+		}
+		ended := bson.M{"_id": job.ID}
+		if s.flaw == "ends-batch" {
+			ended = bson.M{}
+		}
+		if _, err := jobs.UpdateMany(ctx, ended, bson.M{"$set": bson.M{"status": "done"}}); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -102,12 +149,12 @@ func (s testService) claimJob(ctx context.Context, jobs *mongo.Collection) (job 
 		filter["attempt"] = bson.M{"$exists": true}
 		if jobs.FindOne(ctx, filter).Decode(&job) == nil {
 			job.Attempt++
-			_, err = jobs.UpdateByID(ctx, job.ID, bson.M{"$set": bson.M{"due": time.Now().Add(jobLease), "attempt": job.Attempt}})
+			_, err = jobs.UpdateByID(ctx, job.ID, bson.M{"$set": bson.M{"due": time.Now().Add(cmp.Or(s.lease, jobLease)), "attempt": job.Attempt}})
 			return job, err
 		}
 		filter["attempt"] = bson.M{"$exists": false}
 	}
-	claim := bson.M{"$set": bson.M{"due": time.Now().Add(jobLease)}, "$inc": bson.M{"attempt": 1}}
+	claim := bson.M{"$set": bson.M{"due": time.Now().Add(cmp.Or(s.lease, jobLease))}, "$inc": bson.M{"attempt": 1}}
 	settings := options.FindOneAndUpdate().SetSort(bson.M{order: 1}).SetReturnDocument(options.After)
 	err = jobs.FindOneAndUpdate(ctx, filter, claim, settings).Decode(&job)
 	return job, err
@@ -115,13 +162,31 @@ func (s testService) claimJob(ctx context.Context, jobs *mongo.Collection) (job 
 
 func (s testService) runJob(db *mongo.Database) error {
 	ctx, jobs := context.Background(), db.Collection("jobs")
+	switch s.flaw {
+	case "relay", "ends-batch":
+		return s.runBatch(ctx, db)
+	case "stops-polling": // a poll need not be a find
+		if err := jobs.Distinct(ctx, "topic", bson.M{}).Err(); err != nil {
+			return fmt.Errorf("%w: %w", errPoll, err)
+		}
+	}
 	job, err := s.claimJob(ctx, jobs)
 	if err != nil {
 		return err
 	}
 	held := bson.M{"_id": job.ID, "attempt": job.Attempt}
-	if s.flaw == "unfenced" {
+	if s.flaw == "unfenced" { // it does not wait for the result either
 		delete(held, "attempt")
+		jobs = jobs.Clone(options.Collection().SetWriteConcern(writeconcern.Unacknowledged()))
+	}
+	if s.flaw == "follows-up" { // each attempt schedules a reminder, and the queue counts it apart from its claim
+		number, _ := jobs.CountDocuments(ctx, bson.M{}) // an error shows in the next command
+		if _, err := jobs.UpdateOne(ctx, held, bson.M{"$inc": bson.M{"starts": 1}}); err != nil {
+			return err
+		}
+		if _, err := jobs.InsertOne(ctx, bson.M{"status": "scheduled", "number": number}); err != nil {
+			return err
+		}
 	}
 	ending := bson.M{"$set": bson.M{"status": "done"}}
 	if err := s.handleJob(ctx, db, job); err != nil {
@@ -136,6 +201,13 @@ func (s testService) runJob(db *mongo.Database) error {
 
 func (s testService) handleJob(ctx context.Context, db *mongo.Database, job testJob) error {
 	err := s.post(ctx, engine.Event[bson.M]{ID: job.ID, Topic: job.Topic})
+	if err == nil && s.flaw == "credits" { // it reads the account as often as a poll would
+		accounts := db.Collection("accounts")
+		for range 3 {
+			_ = accounts.FindOne(ctx, bson.M{})
+		}
+		_, err = accounts.UpdateByID(ctx, job.ID, bson.M{"$inc": bson.M{"balance": 100}})
+	}
 	if err == nil {
 		err = s.chargeCard(ctx, job.ID)
 	}

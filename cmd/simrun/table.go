@@ -32,8 +32,9 @@ for a dropped notification. Each row is one run of a scenario.
 
 The runs are simulated, unless --mongodb or --worker asks for real processes.
 "simrun help chaos" has the values of --mongodb. Your service can be a worker of
-any queue on MongoDB. Each run must leave the documents, and make the HTTP
-calls, of a run without faults. No call leaves the machine. Further rows stop a
+any queue on MongoDB. Each run must leave the documents, and make the calls by
+HTTP, gRPC and SMTP, of a run without faults. No call leaves the machine, and
+idle time is skipped, so a lease of minutes costs a second. Further rows stop a
 handler with SIGTERM, and let a job kill its worker each time. The result says
 whether convergence, fencing and one next attempt hold.`,
 		Example: `  simrun table
@@ -72,6 +73,7 @@ func (o *tableOptions) define(f flagSet) {
 	f.number(&o.real.Parallel, "parallel", 1, 100, "runs at once, each in its own database (default: as the machine allows)")
 	f.number(&o.real.Plan.Workers, "workers", 1, 100, "number of processes of your service")
 	f.toggle(&o.real.SingleFaults, "single-faults", "also inject each fault at each command of your service")
+	f.toggle(&o.real.RealTime, "real-time", "wait for leases, instead of skipping idle time")
 	f.text(&o.real.Only, "only", "NAME", "run the rows and single faults whose names begin so")
 	f.report(&o.Report)
 }
@@ -82,7 +84,7 @@ func (o *tableOptions) check(cmd *cobra.Command, _ []string) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, flag := range append([]string{"publisher", "queue", "database", "workers", "single-faults", "parallel"}, serviceFlags...) {
+	for _, flag := range append([]string{"publisher", "queue", "database", "workers", "single-faults", "parallel", "real-time"}, serviceFlags...) {
 		if given(flag) && !given("worker") {
 			return fmt.Errorf("--%s goes with --worker, which names your service", flag)
 		}

@@ -18,9 +18,10 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
-	"github.com/fencepost-sim/fencepost/internal/chaos/netguard"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
+	"github.com/fencepost-sim/fencepost/internal/testutil/loopback"
 )
 
 const doubledCharge = "FAIL  doubled in POST pay.example/charges"
@@ -34,28 +35,68 @@ func TestADoubledChargeFailsOnMongoDB(t *testing.T) {
 	expectNoChaosDatabase(t, uri)
 }
 
-func TestTheREADMEsWorkerOnNodeChargesTwiceUntilItIsFixed(t *testing.T) {
+// wantFixed runs a table on a copy of an example for Node, in a network that has only loopback. It
+// must fail with some texts, and pass once the first diff of a page is applied.
+func wantFixed(t *testing.T, example, page string, wantFailure ...string) (passed string) {
+	t.Helper()
 	if os.Getenv("FENCEPOST_NODE") == "" {
-		t.Skip("set FENCEPOST_NODE=1 to install MongoDB's driver for Node")
+		t.Skip("set FENCEPOST_NODE=1 to install the example's packages for Node")
 	}
 	t.Parallel()
 	folder := t.TempDir()
-	if err := os.CopyFS(folder, os.DirFS("../../examples/status-field")); err != nil {
+	if err := os.CopyFS(folder, os.DirFS("../../examples/"+example)); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("npm", "install", "--prefix", folder, "--no-audit", "--no-fund").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	worker := filepath.Join(folder, "worker.mjs")
-	flags := []string{"--publisher", "node " + filepath.Join(folder, "publish.mjs"), "--uri-env", "MONGODB_URI", "--only", "crash-after-side-effect"}
-	wantParts(t, wantTable(t, exitViolated, "node "+worker, flags...), "FAIL  doubled in POST api.payments.example/v1/charges")
-	_, fix, _ := strings.Cut(readFile(t, "../../README.md"), "```diff\n-")
+	flags := []string{
+		"--worker", "node " + worker, "--publisher", "node " + filepath.Join(folder, "publish.mjs"), "--uri-env", "MONGODB_URI",
+		"--only", "crash-after-side-effect",
+	}
+	wantParts(t, wantIsolatedTable(t, exitViolated, flags...), wantFailure...)
+	_, fix, _ := strings.Cut(readFile(t, "../../"+page), "```diff\n-")
 	before, fix, _ := strings.Cut(fix, "\n+")
 	after, _, _ := strings.Cut(fix, "\n")
 	if err := os.WriteFile(worker, []byte(strings.Replace(readFile(t, worker), before, after, 1)), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	wantTable(t, exitHolds, "node "+worker, flags...)
+	return wantIsolatedTable(t, exitHolds, flags...)
+}
+
+func wantIsolatedTable(t *testing.T, wantExit int, flags ...string) string {
+	t.Helper()
+	command := loopback.Command(t, append([]string{"table", "--workers", "2", "--parallel", "1"}, flags...)...)
+	out, err := command.CombinedOutput()
+	if command.ProcessState.ExitCode() != wantExit {
+		t.Errorf("want exit %d, got %v:\n%s", wantExit, err, out)
+	}
+	return string(out)
+}
+
+func TestTheREADMEsWorkerOnNodeChargesTwiceUntilItIsFixed(t *testing.T) {
+	wantFixed(t, "status-field", "README.md", "FAIL  doubled in POST api.payments.example/v1/charges")
+}
+
+func TestStripesSDKOnNodeChargesTwiceUntilItGetsAKey(t *testing.T) {
+	passed := wantFixed(t, "stripe", "docs/engine/chaos.md", "FAIL  doubled in POST api.stripe.com/v1/payment_intents",
+		"Each attempt has sent a new key")
+	wantParts(t, passed, "IT HOLDS: no check has failed. It rests on these hosts honouring idempotency keys: api.stripe.com.\n")
+}
+
+func TestAWorkerWithItsOwnAgentAFixedPortAndALongLeaseIsJudged(t *testing.T) {
+	t.Parallel()
+	worker := service(t, "-jobs", "-silent", "-charge", "plain", "-provider", "https://pay.example", "-own-agent",
+		"-lease", "10m", "-listen", "127.0.0.1:8080")
+	out := wantIsolatedTable(t, exitViolated, "--worker", worker, "--publisher", worker+" -publish", "--only", "heartbeat-stall")
+	wantInOrder(t, out, doubledCharge, "fix: an idempotency key that stays the same", "accept: ", "job on after 1", "Fencing: holds.")
+}
+
+func TestAKeyWithAnotherBodyIsRefusedAndReported(t *testing.T) {
+	t.Parallel()
+	out := wantJobsTable(t, exitViolated, []string{"-silent", "-charge", "changing", "-flaw", "limited"}, "--only", "crash-after-side-effect")
+	wantParts(t, out, "FAIL  changed in POST pay.example/charges", "fix: send the same request in every attempt", "422")
 }
 
 func TestTheCallOfAnUnchangedWorkerOfTheProtocolIsJudged(t *testing.T) {
@@ -64,30 +105,65 @@ func TestTheCallOfAnUnchangedWorkerOfTheProtocolIsJudged(t *testing.T) {
 	wantParts(t, out, doubledCharge, "Fencing: holds.")
 }
 
-func TestADirectConnectionIsRefusedUntilItIsRoutedOrExcepted(t *testing.T) {
-	if err := netguard.Available(); err != nil {
-		t.Skip(err)
-	}
+// standIn starts a provider on loopback, and returns the flags of a worker that charges there. Go
+// uses no proxy for loopback.
+func standIn(t *testing.T) (server *httptest.Server, calls *atomic.Int64, workerFlags []string) {
+	calls = &atomic.Int64{}
+	server = httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1) }))
+	t.Cleanup(server.Close)
+	return server, calls, []string{"-silent", "-write", "upsert", "-charge", "plain", "-provider", server.URL}
+}
+
+func TestADirectConnectionIsRecordedUnlessItIsExcepted(t *testing.T) {
 	t.Parallel()
-	var calls atomic.Int64
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1) }))
-	defer server.Close()
+	server, calls, direct := standIn(t)
 	address := server.Listener.Addr().String()
-	direct := []string{"-silent", "-write", "upsert", "-charge", "plain", "-provider", server.URL} // Go uses no proxy for loopback
 	only := []string{"--only", "crash-after-side-effect"}
 
-	out := wantJobsTable(t, exitViolated, direct, only...)
-	wantParts(t, out, "connects to "+address+" directly", "--allow "+address, "INCONCLUSIVE")
-	if calls.Load() > 0 {
-		t.Error("the server was reached")
+	wantParts(t, wantJobsTable(t, exitViolated, direct, only...), "FAIL  doubled in POST localhost/charges")
+	if calls.Swap(0) == 0 {
+		t.Error("the mock on loopback was not asked")
 	}
 	routed := []string{"-silent", "-charge", "plain", "-provider", "$PAY_URL"}
-	out = wantJobsTable(t, exitViolated, routed, append(only, "--url-env", "PAY_URL", "--mock", "PAY_URL="+server.URL)...)
+	out := wantJobsTable(t, exitViolated, routed, append(only, "--url-env", "PAY_URL", "--mock", "PAY_URL="+server.URL)...)
 	wantParts(t, out, "FAIL  doubled in POST PAY_URL/charges")
 	if calls.Load() == 0 {
 		t.Error("the mock was not asked")
 	}
-	wantParts(t, wantJobsTable(t, exitHolds, direct, append(only, "--allow", address)...), "Not recorded, because of --allow: "+address)
+	wantParts(t, wantJobsTable(t, exitHolds, direct, append(only, "--allow", address)...), "idle time is not skipped: a host of --allow",
+		"IT HOLDS: no check has failed. It does not cover what the workers do at "+address+", because of --allow.\n")
+}
+
+func TestNoWorkerStartsWithoutTheGuardUnlessThatIsAccepted(t *testing.T) {
+	if err := seccomp.Available(); err != nil {
+		t.Skip(err)
+	}
+	t.Parallel()
+	_, calls, direct := standIn(t)
+	worker := service(t, append(direct, "-jobs")...)
+	// A process can have only one listener, so simrun gets none under ours. So it is in WSL 2.
+	unguardable := func(args ...string) (exit int, out string) {
+		var printed strings.Builder
+		command := exec.Command(os.Args[0], append(args, "--worker", worker, "--workers", "2")...)
+		command.Stdout = &printed
+		command.Stderr = &printed
+		if _, err := seccomp.Start(command, nil, command.Start); err != nil {
+			t.Fatal(err)
+		}
+		_ = command.Wait() // the exit status is checked
+		return command.ProcessState.ExitCode(), printed.String()
+	}
+	table := []string{"table", "--publisher", worker + " -publish", "--only", "crash-before-handler"}
+	for _, args := range [][]string{table, {"chaos", "--publish", "order.created={}"}} {
+		exit, out := unguardable(args...)
+		if exit != exitUsage || !strings.Contains(out, "accept that risk with --unguarded") || calls.Load() > 0 {
+			t.Errorf("%s: got exit %d after %d calls:\n%s", args[0], exit, calls.Load(), out)
+		}
+	}
+	exit, out := unguardable(append(table, "--unguarded")...)
+	if exit != exitHolds || !strings.Contains(out, "It does not cover calls that have bypassed the proxy") || calls.Load() == 0 {
+		t.Errorf("got exit %d after %d calls:\n%s", exit, calls.Load(), out)
+	}
 }
 
 func TestACallThatNeverSucceedsIsNotCompared(t *testing.T) {
@@ -122,7 +198,7 @@ func usersServer(t *testing.T) (uri string, wantUnchanged func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	uri, stop, err := player.Serve(self, "model", "--listen", "127.0.0.1:0", "--members", "3")
+	uri, stop, err := player.Serve(nil, self, "model", "--listen", "127.0.0.1:0", "--members", "3")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,9 +228,6 @@ func TestADatabaseWithDocumentsIsNeverChanged(t *testing.T) {
 }
 
 func TestAPublisherThatIgnoresItsConnectionStringChangesNothing(t *testing.T) {
-	if err := netguard.Available(); err != nil {
-		t.Skip(err)
-	}
 	t.Parallel()
 	uri, wantUnchanged := usersServer(t)
 	worker := service(t, "-jobs", "-silent", "-write", "upsert")
@@ -198,6 +271,7 @@ func TestAGateShowsEachRowAndNoSecret(t *testing.T) {
 				wantParts(t, junit, `<skipped message="known failure: `+known)
 			} else {
 				wantParts(t, junit, "| charging with xxxxx", "POST pay.example/charges: 200", "update jobs (status)")
+				wantInOrder(t, readFile(t, filepath.Join(folder, "index.html")), "fix: an idempotency key", "accept: --known")
 			}
 			wantParts(t, readFile(t, filepath.Join(folder, "index.html")), `<th scope="row">crash-after-side-effect</th>`)
 			files, _ := filepath.Glob(filepath.Join(folder, "*.*"))

@@ -67,6 +67,25 @@ func TestTheDataTellsThreeHandlersApartOnAForeignQueue(t *testing.T) {
 	}
 }
 
+func TestWorkersOfOtherShapesGetTheirVerdict(t *testing.T) {
+	t.Parallel()
+	for i, c := range []struct{ flaw, handler, workers, only, want, not string }{
+		{"relay", "-charge=plain", "1", "crash-", doubledCharge, "INCONCLUSIVE"},
+		{"relay", "-charge=plain", "2", "crash-", "no fault\n  " + doubledCharge, "✗ FAULT"},
+		{"credits", "-charge=keyed", "2", "crash-after-side-effect", "FAIL  doubled in accounts.balance", "attempts: accounts"},
+		{"ends-batch", "-write=upsert", "2", "crash after update jobs (status)", "with three events: FAIL lost in ledger", "one event: FAIL"},
+		{"follows-up", "-write=upsert", "2", "crash-after-side-effect", "FAIL  doubled in jobs:", "doubled in jobs.starts"},
+	} {
+		t.Run(c.flaw+" on "+c.workers, func(t *testing.T) {
+			long.MostCases(t, i)
+			t.Parallel()
+			out := wantJobsTable(t, exitViolated, []string{"-silent", "-flaw", c.flaw, c.handler}, "--workers", c.workers, "--only", c.only)
+			wantParts(t, out, c.want)
+			wantNone(t, out, c.not)
+		})
+	}
+}
+
 func TestADoubledLineFailsOnMongoDB(t *testing.T) {
 	t.Parallel()
 	uri := localmongo.ForTest(t, localmongo.Config{Members: 1}).URI()

@@ -80,6 +80,14 @@ func TestAWorkerWithoutCommentsGetsTheSimulationsTable(t *testing.T) {
 	}
 }
 
+func TestAWorkerOfTheProtocolKeepsItsLongLease(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	out := wantTable(t, exitViolated, service(t, "-lease", "10m", "-write", "insert"), "--only", "crash-after-side-effect", "--parallel", "1")
+	wantParts(t, out, "FAIL  doubled in ledger", "fix: an upsert")
+	wantNone(t, out, "FAIL  I", "VIOLATED")
+}
+
 func TestTheTableFindsTheBugsOfAWorkerWithoutComments(t *testing.T) {
 	t.Parallel()
 	for i, c := range []struct {

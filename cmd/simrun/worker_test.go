@@ -12,6 +12,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -59,10 +60,13 @@ type testService struct {
 	// ledger names another database for the ledger. pays adds to a field of the job.
 	ledger string
 	// watches makes a worker of the jobs wait on a change stream too.
-	watches   bool
-	pays      bool
-	retention time.Duration
-	topics    string
+	watches          bool
+	pays             bool
+	retention, lease time.Duration
+	// ownAgent makes the client ignore the proxy variables.
+	ownAgent bool
+	listen   string
+	topics   string
 }
 
 func runTestService(args []string) error {
@@ -78,14 +82,17 @@ func runTestService(args []string) error {
 	flags.BoolVar(&s.abrupt, "abrupt", false, "exit at SIGTERM, without Close")
 	flags.StringVar(&s.write, "write", "", "insert, upsert, first-attempt, guarded or unsteady")
 	flags.BoolVar(&s.jobs, "jobs", false, "work on a queue that does not follow the protocol")
-	flags.StringVar(&s.flaw, "flaw", "", "a bug of that queue")
+	flags.StringVar(&s.flaw, "flaw", "", "a bug of that queue, or a shape such as relay")
 	flags.BoolVar(&s.publish, "publish", false, "publish to that queue")
-	flags.StringVar(&s.charge, "charge", "", "plain, keyed, or careless, which ignores the status")
+	flags.StringVar(&s.charge, "charge", "", "plain, keyed, changing, which is keyed and has the time, or careless, which ignores the status")
 	flags.StringVar(&s.provider, "provider", "http://pay.example", "with $NAME for a variable")
 	flags.StringVar(&s.ledger, "ledger", "", "the database of the ledger")
 	flags.BoolVar(&s.watches, "watches", false, "take a job when it is inserted")
 	flags.BoolVar(&s.pays, "pays", false, "add to the job's paidCents")
 	flags.DurationVar(&s.retention, "retention", 0, "of the history")
+	flags.DurationVar(&s.lease, "lease", 0, "in place of a short one")
+	flags.BoolVar(&s.ownAgent, "own-agent", false, "connect directly")
+	flags.StringVar(&s.listen, "listen", "", "the address of a health check")
 	flags.StringVar(&s.topics, "topics", "order.created", "separated by commas")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -101,6 +108,13 @@ func runTestService(args []string) error {
 		return err
 	}
 	db := client.Database(uri.Database)
+	if s.listen != "" && !s.publish {
+		listener, err := net.Listen("tcp", s.listen)
+		if err != nil {
+			return err
+		}
+		defer listener.Close()
+	}
 	switch {
 	case s.publish:
 		return s.publishJobs(ctx, db)
@@ -143,7 +157,8 @@ func (s testService) subscribe(ctx context.Context, db *mongo.Database) (*engine
 	}
 	eng, err := engine.Open(ctx, engine.Options{
 		Store: commands, ConsumerGroup: "billing", CollectionPrefix: "shop.queue",
-		LockTimeout: 2 * time.Second, PollInterval: 200 * time.Millisecond, HistoryRetention: s.retention,
+		LockTimeout: cmp.Or(s.lease, 2*time.Second), PollInterval: max(200*time.Millisecond, s.lease/30),
+		HistoryRetention: s.retention,
 	})
 	if err != nil {
 		return nil, err
@@ -202,14 +217,22 @@ func (s testService) chargeCard(ctx context.Context, event string) error {
 		return nil
 	}
 	fmt.Println("charging with", os.Getenv("PAY_SECRET"))
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, os.ExpandEnv(s.provider)+"/charges", strings.NewReader(`{"cents": 100}`))
+	body := `{"cents": 100}`
+	if s.charge == "changing" {
+		body = fmt.Sprintf(`{"cents": 100, "at": %q}`, time.Now().Format(time.RFC3339Nano))
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, os.ExpandEnv(s.provider)+"/charges", strings.NewReader(body))
 	if err != nil {
 		return err
 	}
-	if s.charge == "keyed" {
+	if s.charge == "keyed" || s.charge == "changing" {
 		request.Header.Set("Idempotency-Key", event)
 	}
-	answer, err := http.DefaultClient.Do(request)
+	client := http.DefaultClient
+	if s.ownAgent {
+		client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	}
+	answer, err := client.Do(request)
 	if err != nil {
 		return err
 	}

@@ -8,11 +8,7 @@ const insert = process.argv[2] === 'insert'
 
 const client = new MongoClient(process.env.FENCEPOST_MONGODB_URI)
 const ledger = client.db().collection('ledger')
-const agenda = new Agenda({
-  backend: new MongoBackend({mongo: client.db()}),
-  defaultLockLifetime: 1000, // short, since the job of a dead worker waits that long
-  processEvery: 200,
-})
+const agenda = new Agenda({backend: new MongoBackend({mongo: client.db()})})
 agenda.on('error', error => console.error(error))
 process.once('SIGTERM', async () => {
   await agenda.drain()

@@ -4,7 +4,7 @@ import {randomUUID} from 'node:crypto'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {MongoClient} from 'mongodb'
 
-const lease = 3000 // short, since the order of a dead worker waits that long
+const lease = 10 * 60 * 1000
 
 const client = new MongoClient(process.env.MONGODB_URI)
 const orders = client.db().collection('orders')
@@ -35,6 +35,6 @@ async function payNext() {
 
 while (!stopping) {
   const hasPaid = await payNext().catch(error => console.error(error.message))
-  if (!hasPaid) await sleep(200)
+  if (!hasPaid) await sleep(1000)
 }
 await client.close()

@@ -17,6 +17,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -31,8 +33,10 @@ type service struct {
 	collections []string
 	// plain is a round without a fault.
 	plain *player.Round
+	// repeated is set if the runs without faults are no reference. No trial can then run.
+	repeated *repeatedJob
 	// control waits for the round of a foreign queue's first row, which shows its lease and its
-	// counters. It is nil for the protocol.
+	// counters. It is nil for the protocol, and for workers that claim no job.
 	control  func() (*player.Round, error)
 	counters sync.Map // see reference.learnCounters
 
@@ -44,8 +48,10 @@ type service struct {
 	// unchecked has what cannot be compared, and ofAttempts what has differed only as the queue's
 	// record of its attempts.
 	unchecked, ofAttempts map[string]bool
-	// confirmed has the failed checks that a new bench has shown.
+	// confirmed has the losses that a new bench has shown.
 	confirmed map[string]bool
+	// trusted has the hosts at which an idempotency key has made a repeat harmless.
+	trusted map[string]bool
 }
 
 // minLease keeps the waits of a foreign queue above the noise of the machine.
@@ -65,6 +71,7 @@ func (c *Config) openService(ctx context.Context, options player.Options, progre
 	s := &service{
 		Config: c, pool: p, queue: p.first.Queue(), life: &player.Life{}, references: map[int]func() (*reference, error){},
 		unchecked: map[string]bool{}, ofAttempts: map[string]bool{}, confirmed: map[string]bool{},
+		trusted: map[string]bool{},
 	}
 	if err := s.learn(progress); err != nil {
 		p.close()
@@ -90,17 +97,24 @@ func (s *service) learn(progress io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if hosts := s.pool.first.Distrusted(); len(hosts) > 0 {
+		return fmt.Errorf("%w: the workers close their TLS connections to %s without a request, as a client does that has its own "+
+			"certificates; let it trust those in $SSL_CERT_FILE, or give it a URL with --url-env NAME", player.ErrInconclusive, strings.Join(hosts, ", "))
+	}
 	s.plain = player.WithCommonSteps(rounds)
 	s.life = s.pool.first.LearnLife(rounds)
-	if s.life.Claim == "" {
-		return fmt.Errorf("%w: no worker has claimed a job in a collection that it polls; "+
-			"check --publisher, and name the queue's collections with --queue", player.ErrInconclusive)
+	if s.life.Claim == "" && s.life.LastEffect == "" && len(s.life.Queue) == 0 {
+		return fmt.Errorf("%w: no worker has written or called anything for a job; check what you publish", player.ErrInconclusive)
+	}
+	s.repeated, err = s.findRepeatedJob(rounds)
+	if err != nil || s.repeated != nil {
+		return err
 	}
 	base := s.newReference(rounds)
 	for _, step := range rounds[0].Trace { // if it has no effect, no repetition would show
 		if step.IsRejected && !base.stored[step.Name] {
 			return fmt.Errorf("%w: without any fault, %s gets the status %s, so it has no effect that could be compared; "+
-				"check your mock, or leave the call out with --ignore %[2]q", player.ErrInconclusive, step.Name, step.Result)
+				"check the call and your mock, or leave the call out with --ignore %[2]q", player.ErrInconclusive, step.Name, step.Result)
 		}
 	}
 	s.references[1] = func() (*reference, error) { return base, nil }
@@ -115,6 +129,10 @@ func (s *service) learn(progress io.Writer) error {
 }
 
 func describeLife(life *player.Life) string {
+	if life.Claim == "" {
+		return "it is not claimed, so the table has a crash around each write and call. " +
+			"If your queue has a claim, name its collections with --queue"
+	}
 	parts := []string{"claimed by " + life.Claim}
 	if len(life.Starts) > 0 {
 		parts = append(parts, "its handler begins with "+strings.Join(life.Starts, " or "))
@@ -142,13 +160,29 @@ func (s *service) measure(base *reference) {
 		if err != nil {
 			return nil, err
 		}
+		if s.life.WritesBeforeHandler {
+			stopped, err := s.pool.try(player.StoppedAttempt(base.isComplete))
+			if err != nil {
+				return nil, err
+			}
+			base.learnLateCounters(stopped.Data)
+		}
 		if round.Takeover == 0 {
-			s.pool.options.Warn("no worker took over a dead worker's job within a minute; if the queue's lease is longer, shorten it")
+			s.pool.options.Warn(fmt.Sprintf("no worker took over a dead worker's job within %v; if the queue's lease is longer, shorten it",
+				player.TakeoverLimit(s.pool.first.Skips())))
 		}
 		return round, nil
 	})
+	quietTime := s.pool.first.QuietTime()
 	go func() { _, _ = s.control() }() // each trial gets its error
 	<-measured
+	// A queue may run a follow-up, or delete a finished job, after minutes. The reference must have
+	// waited as long as the runs with which it is compared.
+	if s.pool.first.Skips() && s.pool.first.QuietTime() > quietTime {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		clear(s.references)
+	}
 }
 
 // runOnce runs a trial, and waits for the control, without which it cannot be judged.
@@ -245,10 +279,11 @@ func (s *service) try(trial player.Trial) (round *player.Round, checks []reports
 	}
 	checks = s.check(trial, round, want)
 	doubts := s.unconfirmed(checks)
-	if len(doubts) == 0 || slices.ContainsFunc(checks, isProven) {
+	if len(doubts) == 0 || round.IsFirst || slices.ContainsFunc(checks, isProven) {
 		return round, checks, nil
 	}
-	// A job of an earlier trial may have written late. On a new bench, the failure is this trial's.
+	// A worker may have skipped the job because it remembers that of an earlier trial, which had the
+	// same ID. On a new bench, the loss is this trial's.
 	again, err := s.pool.tryAfresh(trial)
 	if err != nil {
 		return nil, nil, err
@@ -260,7 +295,7 @@ func (s *service) try(trial player.Trial) (round *player.Round, checks []reports
 		s.confirmed[check.Name] = s.confirmed[check.Name] || isViolated(check)
 	}
 	if !slices.ContainsFunc(checks, isViolated) && again.Unreached == "" {
-		again.Unreached = fmt.Sprintf("it had the failure %q once, but not again in a new database", doubts[0])
+		again.Unreached = fmt.Sprintf("it had the failure %q once, but not again with new workers", doubts[0])
 	}
 	return again, checks, nil
 }
@@ -279,8 +314,11 @@ func (s *service) check(trial player.Trial, round *player.Round, want *reference
 				field, round.Data.Due[field].Round(time.Second))
 			return nil
 		}
-		harms = want.compare(round.Data)
+		harms = append(want.compare(round.Data), reusedKeys(round.Data)...)
 		checks = dataChecks(harms)
+	}
+	for _, name := range round.Data.Matches[outbound.SameKey] {
+		s.note(s.trusted, []string{state.HostOf(name)})
 	}
 	for _, h := range harms {
 		if h.isOfAttempts {
@@ -297,10 +335,11 @@ func (h harm) describeAttempts() string {
 	return topField(h.source, h.subject)
 }
 
-// isProven reports whether a check has failed by the trial's own trace, which no earlier trial can
-// have caused. Such a race need not come again.
+// isProven reports whether a check has failed in a way that no skipped job explains. Such a race
+// need not come again.
 func isProven(check reports.Check) bool {
-	return isViolated(check) && (check.Name == fencing || check.Name == nextAttempt)
+	kind, _, _ := splitHarm(&check)
+	return isViolated(check) && (kind == doubled || kind == changed || check.Name == fencing || check.Name == nextAttempt)
 }
 
 // unconfirmed returns the names of the failed checks that no new bench has shown yet.
@@ -322,6 +361,9 @@ func (s *service) note(set map[string]bool, names []string) {
 		set[name] = true
 	}
 }
+
+// trustedHosts needs all trials to have ended.
+func (s *service) trustedHosts() []string { return slices.Sorted(maps.Keys(s.trusted)) }
 
 // scope says what the verdict rests on, and what it leaves out. All trials must have ended.
 func (s *service) scope() (sentences []string) {

@@ -12,11 +12,11 @@ import (
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
-const tableKey = `"recovery" is the real time from the fault to the end of the delivery.
+const tableKey = `"recovery" is the workers' time from the fault to the end of the delivery.
 "next attempt" is the guarantee of exactly one next attempt. "-" had nothing to check.
 "all else" has the other invariants, and the scenario's expected outcome.`
 
-const foreignKey = `"recovery" is the real time from the fault to the last write or call. "attempts" counts the starts of
+const foreignKey = `"recovery" is the workers' time from the fault to the last write or call. "attempts" counts the starts of
 the handler, and "side effects" how often its first call or write has had an effect. "-" had nothing to check.`
 
 const collectionsKey = `The column of a collection or a call says whether it is as without a fault. "*" marks a known failure.`

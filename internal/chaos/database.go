@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/container"
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
@@ -35,17 +37,37 @@ type database struct {
 	close            func() error
 }
 
-func openDatabase(ctx context.Context, spec, simrun string) (d database, err error) {
-	d = database{uri: spec, description: "your MongoDB", close: func() error { return nil }}
+func describeDatabase(spec string) string {
+	switch kind, members, _ := strings.Cut(spec, "="); kind {
+	case "model":
+		return "the MongoDB model"
+	case "container":
+		return "MongoDB in a container"
+	case "local":
+		return fmt.Sprintf("a local %s-member replica set", cmp.Or(members, "3"))
+	}
+	return "your MongoDB"
+}
+
+// serverOnClock returns a player.Options.Server. Each bench skips time at its own pace, so each
+// needs a server of its own.
+func serverOnClock(spec, simrun string) func(context.Context, *clock.Clock) (string, func() error, error) {
+	return func(ctx context.Context, c *clock.Clock) (string, func() error, error) {
+		db, err := openDatabase(ctx, spec, simrun, func(command *exec.Cmd, start func() error) error { return c.Start(command, start) })
+		return db.uri, db.close, err
+	}
+}
+
+// openDatabase starts the model or a local mongod with launch.
+func openDatabase(ctx context.Context, spec, simrun string, launch localmongo.Launcher) (d database, err error) {
+	d = database{uri: spec, description: describeDatabase(spec), close: func() error { return nil }}
 	switch kind, argument, _ := strings.Cut(spec, "="); kind {
 	case "model":
-		d.description = "the MongoDB model"
-		d.uri, d.close, err = player.Serve(simrun, "model", "--listen", "127.0.0.1:0", "--members", "3")
+		d.uri, d.close, err = player.Serve(launch, simrun, "model", "--listen", "127.0.0.1:0", "--members", "3")
 	case "container":
-		d.description = "MongoDB in a container"
 		d.uri, d.close, err = container.Start(ctx, cmp.Or(argument, container.Image))
 	case "local":
-		return openLocal(ctx, spec)
+		return openLocal(ctx, spec, launch)
 	case "env":
 		name := cmp.Or(argument, localmongo.URIVariable)
 		if d.uri = strings.TrimSpace(os.Getenv(name)); d.uri == "" {
@@ -55,17 +77,17 @@ func openDatabase(ctx context.Context, spec, simrun string) (d database, err err
 	return d, err
 }
 
-func openLocal(ctx context.Context, spec string) (database, error) {
+func openLocal(ctx context.Context, spec string, launch localmongo.Launcher) (database, error) {
 	config, err := localmongo.Parse(spec, 3)
 	if err != nil {
 		return database{}, err
 	}
+	config.Launch = launch
 	set, err := localmongo.Start(ctx, config)
 	if err != nil {
 		return database{}, err
 	}
-	d := database{uri: set.URI(), close: set.Close}
-	d.description = fmt.Sprintf("a local %d-member replica set", config.Members)
+	d := database{uri: set.URI(), description: describeDatabase(spec), close: set.Close}
 	if config.Members > 1 {
 		d.primary = localPrimary{set}
 	}

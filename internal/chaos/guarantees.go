@@ -140,20 +140,27 @@ func unfinishedJob(life *player.Life, harms []harm) string {
 	return ""
 }
 
-// staleChange describes the write with which a former holder has changed its job, or returns "".
-// isOpen says that it has changed a job that cannot be told from others.
+// staleChange describes the write with which a former holder has changed its job or the job's lock,
+// or returns "". isOpen says that it has changed a job that cannot be told from others.
 func staleChange(trace player.Trace, life *player.Life) (problem string, isOpen bool) {
 	fault := trace.FirstFault()
 	holder := &trace[fault]
-	takenBy := map[string]string{} // by the job's ID
+	type document struct{ collection, id string }
+	takenBy := map[document]string{}
 	rival := ""
 	for _, step := range trace[fault:] {
-		if step.Kind != player.Command || !step.Changes || step.Collection != life.Collection {
+		isJob := step.Collection == life.Collection
+		isLock := slices.Contains(life.Queue, step.Collection) && step.ID != ""
+		if step.Kind != player.Command || !step.Changes || (!isJob && !isLock) {
 			continue
 		}
+		changed := document{step.Collection, step.ID}
 		if !step.IsBy(holder) {
 			rival = step.Process
-			takenBy[step.ID] = step.Process
+			// Other workers share a counter or a log too, so a lock is what the rival has created.
+			if isJob || step.Creates {
+				takenBy[changed] = step.Process
+			}
 			continue
 		}
 		if step.Name == life.Claim { // it holds a job again
@@ -162,12 +169,12 @@ func staleChange(trace player.Trace, life *player.Life) (problem string, isOpen 
 		if !step.IsStale || step.Creates || life.IsRoutine(step.Name) {
 			continue
 		}
-		_, hasUnknown := takenBy[""]
+		_, hasUnknown := takenBy[document{step.Collection, ""}]
 		switch isKnown := step.ID != "" && !hasUnknown; {
-		case isKnown && takenBy[step.ID] == "": // no other worker has touched that document
+		case isKnown && takenBy[changed] == "": // no other worker has touched that document
 		case isKnown || life.Attempts == 1:
 			return fmt.Sprintf("%s has changed the job with %q after %s had taken it over",
-				step.Process, step.Name, cmp.Or(takenBy[step.ID], rival, "another worker")), false
+				step.Process, step.Name, cmp.Or(takenBy[changed], rival, "another worker")), false
 		default:
 			isOpen = true
 		}
@@ -189,7 +196,8 @@ func hasNoLimit(trace player.Trace, life *player.Life) bool {
 // limitCheck compares the attempts of a job that kills its worker with those of one that fails.
 func limitCheck(crashes, errors player.Trace, life *player.Life) reports.Check {
 	crashed, failed := crashes.Count(player.HandlerStart), errors.Count(player.HandlerStart)
-	if hasNoLimit(errors, life) || crashed <= failed {
+	hasSucceeded := countEffects(errors, life) > 0 // the handler has tried again by itself
+	if hasNoLimit(errors, life) || hasSucceeded || crashed <= failed {
 		return newCheck(attemptLimit, "")
 	}
 	return newCheck(attemptLimit, fmt.Sprintf("a job that fails is given up after %d attempts, but one that kills its worker got %d",

@@ -9,7 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 )
 
-var jobLife = &player.Life{Collection: "jobs", Claim: "claim", Ends: []string{"end"}, Attempts: 1}
+var jobLife = &player.Life{Collection: "jobs", Queue: []string{"jobs", "locks"}, Claim: "claim", Ends: []string{"end"}, Attempts: 1}
 
 // traceOf parses steps such as "a claim": a process, and what it does. A command may be followed by
 // "stale", "refused" and the ID of another job.
@@ -20,6 +20,9 @@ func traceOf(text string) (trace player.Trace) {
 		switch step.Name {
 		case "starts":
 			step = player.Step{Process: words[0], Kind: player.HandlerStart}
+		case "lock", "unlock", "count":
+			step.Collection = "locks"
+			step.Creates = step.Name == "lock"
 		case "fault":
 			step = player.Step{Process: words[0], Kind: player.Injection}
 		}
@@ -50,6 +53,9 @@ func TestATraceDecidesAGuaranteeUnlessAStallLeavesItOpen(t *testing.T) {
 		{player.HeartbeatStall, first + takeover + ", a end stale refused, b end", time.Minute, "fencing: false"},
 		{player.HeartbeatStall, first + takeover + ", a end stale 2", 0, "fencing: false"},
 		{player.HeartbeatStall, first + takeover + ", a claim stale, a end stale", 0, stalled},
+		{player.HeartbeatStall, first + ", b lock" + takeover + ", a unlock stale, a end stale refused", 0, "fencing: true"},
+		{player.HeartbeatStall, first + ", b lock" + takeover + ", a unlock stale refused, a end stale refused", 0, "fencing: false"},
+		{player.HeartbeatStall, first + ", b count" + takeover + ", a count stale, a end stale refused", 0, "fencing: false"},
 		{player.HeartbeatStall, first + takeover, time.Minute, stalled},
 		{player.CrashDuringHandler, first + takeover, 0, "next attempt: false"},
 		{player.CrashDuringHandler, first, 0, "next attempt: true"},

@@ -85,6 +85,9 @@ func explain(result *reports.Result, round *player.Round, window string) {
 				v.What = harm + ": " + v.What
 			}
 			v.What = redact.Known(v.What)
+			if fix := fixOf(key, subject, round); fix != "" {
+				v.Story += "\nfix: " + fix
+			}
 			v.Story = strings.TrimSpace(redact.Known(v.Story)+"\n"+acceptance(lineOf(check, window))) + "\n"
 		}
 	}

@@ -1,7 +1,6 @@
 package chaos
 
-// Trials mostly wait for leases, so they run side by side, on benches that each have their own
-// workers and their own database.
+// Trials run side by side, on benches that each have their own workers and their own database.
 
 import (
 	"context"
@@ -60,6 +59,9 @@ func (c *Config) openPool(ctx context.Context, options player.Options) (*pool, e
 	first, err := player.OpenBench(ctx, options, workers, nil)
 	if err != nil {
 		return nil, err
+	}
+	if first.Skips() && c.Parallel == 0 { // such trials need a CPU all the time
+		size = min(size, runtime.GOMAXPROCS(0)+1)
 	}
 	p := &pool{
 		options: options, workers: workers, first: first, running: make(chan struct{}, size),

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -107,6 +108,7 @@ type harm struct {
 	isOfAttempts bool
 	// hasFurtherItem says that the field is a list that has grown.
 	hasFurtherItem bool
+	risesByOne     bool
 }
 
 func (h harm) isMissing() bool { return h.kind == lost || h.kind == undone }
@@ -132,12 +134,26 @@ func (r *reference) compare(data player.Data) (harms []harm) {
 	return harms
 }
 
+// reusedKeys has a harm for each call that its provider has refused because of its key.
+func reusedKeys(data player.Data) (harms []harm) {
+	for _, name := range data.Matches[outbound.ReusedKey] {
+		line := name + " is refused, since an earlier call had its idempotency key, with another path or body"
+		harms = append(harms, harm{kind: changed, source: name, subject: name, line: line})
+	}
+	return harms
+}
+
 // harmOfRecord sorts a document or a call that is missing or extra. A further document in the queue
-// is a job that was not deleted, if the reference has none, and otherwise the record of an attempt.
+// is a job that was not deleted, if the reference has none. Otherwise it records an attempt, unless
+// handlers add jobs there.
 func (r *reference) harmOfRecord(d outcome.Difference) harm {
 	source := cmp.Or(d.Source, d.Subject)
 	h := harm{kind: harmOf(d), source: source, subject: source, line: d.Line, diff: d.Diff}
 	if d.Kind == outcome.HasAnother && slices.Contains(r.life.Queue, source) {
+		if slices.Contains(r.life.FollowUps, source) && r.stored[source] {
+			h.kind = doubled
+			return h
+		}
 		h.isOfAttempts = r.stored[source]
 		h.kind = undone
 	}
@@ -152,6 +168,7 @@ func (r *reference) harmOfField(source string, field outcome.FieldChange) harm {
 		return h
 	}
 	h.hasFurtherItem = field.Kind == outcome.HasAnother
+	h.risesByOne = field.RisesByOne
 	top := topField(source, field.Subject)
 	isNote := field.RisesByOne || slices.Contains([]outcome.Kind{outcome.IsSet, outcome.Later, outcome.HasAnother}, field.Kind)
 	_, isCounter := r.counters.Load(top)
@@ -178,6 +195,16 @@ func (r *reference) learnCounters(control player.Data) (isComplete bool) {
 		r.counters.Store(topField(h.source, h.subject), true)
 	}
 	return true
+}
+
+// learnLateCounters takes a run whose worker has died at its handler's first effect. A field of the
+// queue that is one higher there counts attempts too, although the claim does not write it.
+func (r *reference) learnLateCounters(control player.Data) {
+	for _, h := range r.compare(control) {
+		if h.risesByOne {
+			r.counters.Store(topField(h.source, h.subject), true)
+		}
+	}
 }
 
 // isComplete reports whether the data lacks nothing that more time could bring.

@@ -46,6 +46,8 @@ type Report struct {
 	known       *Known
 	accepted    []reports.Check // the failed checks that are known
 	knownLines  []string        // that have accepted those
+	trusted     []string        // see Config.provisos
+	provisos    []string        // which end the line of a pass
 	unknown     map[string]int  // the service's commands that were not recognized
 }
 
@@ -239,8 +241,9 @@ func (r *Report) verdict() string {
 	case reports.Skipped:
 		return "INCONCLUSIVE: " + strings.TrimPrefix(r.Result.Skipped, inconclusivePrefix)
 	}
+	verdict := "IT HOLDS: no check has failed"
 	if len(r.accepted) > 0 {
-		return "IT HOLDS, apart from its known failures"
+		verdict = "IT HOLDS, apart from its known failures"
 	}
-	return "IT HOLDS: no check has failed"
+	return strings.Join(append([]string{verdict}, r.provisos...), ". ")
 }

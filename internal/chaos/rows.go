@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/fencepost-sim/fencepost/internal/chaos/netguard"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -29,6 +29,10 @@ func (t *Table) runService(ctx context.Context, options player.Options, out io.W
 		report.ofService = false // nothing is known of its handlers
 		result.Reports = []*Report{report}
 		return report.unlessInconclusive(ctx, err)
+	}
+	if service.repeated != nil {
+		t.reportRepeatedJob(service, result)
+		return nil
 	}
 	singles := t.newSingles(service, out)
 	var rows []*Report
@@ -69,11 +73,14 @@ func (t *Table) runService(ctx context.Context, options player.Options, out io.W
 
 // prepare measures a foreign queue's lease, and starts further benches meanwhile.
 func (t *Table) prepare(service *service, out io.Writer) error {
-	if service.queue == nil {
+	if service.queue == nil || service.repeated != nil {
 		return nil
 	}
 	if t.Only == "" {
 		service.pool.widen()
+	}
+	if service.life.Claim == "" {
+		return nil
 	}
 	fmt.Fprintln(out, "measuring the lease: a worker is killed after its claim")
 	base, err := service.referenceOf(1)
@@ -104,9 +111,10 @@ func (t *Table) conclude(service *service, result *TableReport) {
 	if why := service.uncompared(); why != "" {
 		unchecked("the data", "").inconclusive(why)
 	}
-	if err := netguard.Available(); err != nil {
+	if err := seccomp.Available(); err != nil {
 		unchecked("direct connections", notCheckedPrefix+"a call that ignores the proxy variables is neither stopped nor seen: "+err.Error())
 	}
+	result.provisos = t.provisos(service.trustedHosts())
 }
 
 // queueTime lets a row ask for its bench before the next does. Only the speed depends on it.

@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -38,14 +39,21 @@ type Config struct {
 }
 
 // open starts the database, and returns the options of a run on it. The executable must be simrun:
-// its commands "work" and "model" are the child processes.
-func (c *Config) open(ctx context.Context) (options player.Options, db database, err error) {
+// its commands "work" and "model" are the child processes. If the run skips idle time, each
+// bench starts a database instead.
+func (c *Config) open(ctx context.Context, skips bool) (options player.Options, db database, err error) {
+	if err := seccomp.Available(); err != nil && len(c.Service.Workers) > 0 && !c.Service.Unguarded {
+		return options, db, fmt.Errorf("your service was not started, since its direct connections cannot be stopped here: %w. "+
+			"A client that ignores the proxy variables, such as Stripe's SDK, would reach its real provider. "+
+			"Run simrun in a Linux container, or accept that risk with --unguarded", err)
+	}
 	simrun, err := os.Executable()
 	if err != nil {
 		return options, db, err
 	}
-	db, err = openDatabase(ctx, c.MongoDB, simrun)
-	if err != nil {
+	if skips {
+		db = database{description: describeDatabase(c.MongoDB), close: func() error { return nil }}
+	} else if db, err = openDatabase(ctx, c.MongoDB, simrun, nil); err != nil {
 		return options, db, err
 	}
 	if len(c.Service.Workers) > 0 {
@@ -56,6 +64,9 @@ func (c *Config) open(ctx context.Context) (options player.Options, db database,
 	}
 	c.Again = redact.Known(strings.ReplaceAll(c.Again, db.uri, redact.URI(db.uri)))
 	options = player.Options{URI: db.uri, Database: c.Database, StepDown: c.StepDown, Self: []string{simrun, "work"}, Primary: db.primary}
+	if skips {
+		options.Server = serverOnClock(c.MongoDB, simrun)
+	}
 	if c.Mutant != "" {
 		options.Self = append(options.Self, c.Mutant)
 	}
@@ -76,7 +87,7 @@ func (c *Config) newReport() *Report {
 // Run writes progress and the verdict to out.
 func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
 	out = masked{out}
-	options, db, err := c.open(ctx)
+	options, db, err := c.open(ctx, false)
 	if err != nil {
 		return nil, err
 	}
@@ -90,6 +101,7 @@ func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
 	}
 	warnings.moveTo(report)
 	report.countUnknown()
+	report.provisos = c.provisos(report.trusted)
 	if note := report.knownNote(); note != "" {
 		report.warn(note)
 	}
@@ -129,6 +141,21 @@ func (w *warnings) moveTo(r *Report) {
 	for _, warning := range w.all {
 		r.warn(warning)
 	}
+}
+
+// provisos lists what a pass rests on, and what it leaves out. trusted has the hosts at which an
+// idempotency key has made a repeat harmless.
+func (c *Config) provisos(trusted []string) (sentences []string) {
+	if len(trusted) > 0 {
+		sentences = append(sentences, "It rests on these hosts honouring idempotency keys: "+strings.Join(trusted, ", "))
+	}
+	if hosts := c.Service.Routes.Uncovered(); len(hosts) > 0 {
+		sentences = append(sentences, "It does not cover what the workers do at "+strings.Join(hosts, ", ")+", because of --allow")
+	}
+	if c.Service.Unguarded {
+		sentences = append(sentences, "It does not cover calls that have bypassed the proxy, because of --unguarded")
+	}
+	return sentences
 }
 
 func (c *Config) name() string {
@@ -202,6 +229,7 @@ func (c *Config) tryScenario(ctx context.Context, options player.Options, out io
 	}
 	r.collections = service.collections
 	r.life = service.life
+	r.trusted = service.trustedHosts()
 	r.judgeRow(trial, round, checks)
 	if why := service.uncompared(); why != "" && c.Service.Load == "" {
 		r.inconclusive(why)

@@ -89,6 +89,9 @@ func (s *singles) runAll() (err error) {
 			return fault.Kind != faults.Crash
 		})
 	}
+	if s.service.queue != nil {
+		trials = append(trials, player.CrashesInBatch(s.service.plain)...)
+	}
 	_, err = s.tryEach(s.table.selected(trials))
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
@@ -27,6 +28,8 @@ type Table struct {
 	SingleFaults bool
 	// Only selects the rows and single faults whose names begin with it.
 	Only string
+	// RealTime keeps a service's table from skipping idle time.
+	RealTime bool
 }
 
 // TableReport is the outcome of a table.
@@ -39,6 +42,7 @@ type TableReport struct {
 
 	guarantees []string // a line for each
 	scope      []string // see service.scope
+	provisos   []string // see Config.provisos
 }
 
 // Holds is false after a violation, and if a row is inconclusive.
@@ -57,7 +61,7 @@ func (t *TableReport) Files(prefix string) (results []reports.Result, pages []Pa
 	for _, table := range t.Tables {
 		results[0].CrashTables = append(results[0].CrashTables, reports.TestTable{Test: "the " + table.Title, Table: table})
 	}
-	notes := slices.DeleteFunc(slices.Concat(t.guarantees, t.scope, []string{results[0].Note}), func(note string) bool { return note == "" })
+	notes := slices.DeleteFunc(slices.Concat(t.guarantees, t.provisos, t.scope, []string{results[0].Note}), func(note string) bool { return note == "" })
 	results[0].Note = strings.Join(notes, "; ")
 	return results, pages
 }
@@ -94,7 +98,8 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	if len(t.Service.Workers) > 0 {
 		fmt.Fprintln(progress, "starting MongoDB and the workers")
 	}
-	options, db, err := t.open(ctx)
+	whyRealTime := t.whyRealTime()
+	options, db, err := t.open(ctx, whyRealTime == "")
 	if err != nil {
 		return nil, err
 	}
@@ -109,6 +114,10 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 		}
 	} else {
 		fmt.Fprintf(out, "%d processes of your service on %s\n", t.Plan.Workers, db.description)
+		if whyRealTime != "" {
+			fmt.Fprintf(progress, "idle time is not skipped: %s. Each run waits for up to three leases, "+
+				"and a lease of over a minute cannot be measured, so give the worker one of a few seconds\n", whyRealTime)
+		}
 		err = t.runService(ctx, options, progress, result)
 	}
 	if err := db.close(); err != nil {
@@ -125,6 +134,26 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	}
 	warnings.moveTo(result.Reports[0])
 	return result, result.print(out)
+}
+
+// whyRealTime says why the table cannot skip idle time, or returns "".
+func (t *Table) whyRealTime() string {
+	switch {
+	case len(t.Service.Workers) == 0:
+		return "the built-in worker has short leases"
+	case t.RealTime:
+		return "you gave --real-time"
+	case t.Service.Unguarded:
+		return "with --unguarded, a worker may be out of the clock's reach"
+	case len(t.Service.Routes.Allowed()) > 0:
+		return "a host of --allow has a clock of its own"
+	case t.MongoDB != "model" && t.MongoDB != "local=1":
+		return "only the model and --mongodb local=1 follow the table's clock"
+	}
+	if err := clock.Available(); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // addRows adds the table of the reports so far, which are those of the rows.

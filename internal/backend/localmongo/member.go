@@ -87,11 +87,13 @@ func (m *Member) Restart() error {
 		"--setParameter", "diagnosticDataCollectionEnabled=false",
 	}, m.config.Args...)...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), m.config.Env...), log, log
-	process, err := child.Start(cmd)
-	if err == nil {
-		m.Process = process
-	}
-	return err
+	return m.config.Launch.Start(cmd, func() error {
+		process, err := child.Start(cmd)
+		if err == nil {
+			m.Process = process
+		}
+		return err
+	})
 }
 
 func (m *Member) close() error {

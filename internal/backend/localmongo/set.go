@@ -36,8 +36,21 @@ type Config struct {
 	Members int
 	// Args and Env are added to those of each mongod.
 	Args, Env []string
+	// Launch starts each mongod.
+	Launch Launcher
 
 	name string // of the replica set
+}
+
+// Launcher may change a command before it calls start, which starts it. Nil only calls start.
+type Launcher func(command *exec.Cmd, start func() error) error
+
+// Start calls the launcher.
+func (l Launcher) Start(command *exec.Cmd, start func() error) error {
+	if l == nil {
+		return start()
+	}
+	return l(command, start)
 }
 
 // Parse reads "local=1" or "local=3". A plain "local" has the given number of members.

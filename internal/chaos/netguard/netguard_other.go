@@ -2,10 +2,7 @@
 
 package netguard
 
-import "errors"
+import "github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
 
-// Available returns the reason why connections cannot be guarded here.
-func Available() error { return errors.New("that needs Linux") }
-
-// Start only calls start.
-func Start(_ Policy, start func() error) error { return start() }
+// Rules returns none, since only Linux could enforce them.
+func (Policy) Rules() []seccomp.Rule { return nil }

@@ -5,11 +5,12 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 func TestAnInterruptedReapIsTheAuthorOfALostAttempt(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	body := retryable("findAndModify", "x.history", protocol.Reap, "session")
 	reap := r.recordCall(&incarnation{process: &process{index: 1}}, []byte("status error: stopped renewing"), body)
 	r.applied(reap, bson.D{{Key: "code", Value: int32(11602)}, {Key: "operationTime", Value: bson.Timestamp{T: 6}}})
@@ -30,7 +31,7 @@ func TestAnInterruptedReapIsTheAuthorOfALostAttempt(t *testing.T) {
 
 // A background task retries the release of a worker's old claim while that worker claims again.
 func TestOverlappingCommandsOfOneLeaseOwnerShareNoTask(t *testing.T) {
-	r, l := newRecord(), &incarnation{process: &process{index: 1}, number: 1}
+	r, l := newRecord(&clock.Clock{}), &incarnation{process: &process{index: 1}, number: 1}
 	tasks := map[int]bool{}
 	claim := `{"findAndModify": "x.history", "comment": "order.claim", "update": [{"$set": {"lockOwner": "w", "lockToken": "a"}}]}`
 	release := `{"update": "x.history", "comment": "attempt.release", "updates": [{"q": {"lockToken": "a"}, "u": {}}]}`

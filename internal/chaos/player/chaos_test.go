@@ -17,6 +17,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
@@ -95,7 +96,7 @@ func TestAnUpdateChangesTheFieldsThatTheStreamNames(t *testing.T) {
 // One process publishes and its reply is delayed. Meanwhile another finds the event and creates a
 // delivery.
 func TestWriteWithLateReplyPrecedesItsEffects(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	process := func(index int) *incarnation { return &incarnation{process: &process{index: index}, number: 1} }
 	send := func(l *incarnation, point store.Point, collection, id string) *call {
 		body := bson.D{
@@ -135,7 +136,7 @@ func TestWriteWithLateReplyPrecedesItsEffects(t *testing.T) {
 
 // A write that finds no primary succeeds on the driver's retry, so the engine sees no failure.
 func TestDriverRetryHidesTheFirstError(t *testing.T) {
-	r, l := newRecord(), &incarnation{process: &process{index: 1}, number: 1}
+	r, l := newRecord(&clock.Clock{}), &incarnation{process: &process{index: 1}, number: 1}
 	body := bson.D{
 		{Key: "findAndModify", Value: "x.deliveries"}, {Key: "comment", Value: string(protocol.DeliverySucceed)},
 		{Key: "txnNumber", Value: int64(1)},
@@ -167,7 +168,7 @@ func retryable(command, collection string, point store.Point, session string) bs
 
 // A reap is delayed, its retry matches nothing, and then the original runs and matches.
 func TestLateOriginalBecomesASeparateCall(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	worker := &incarnation{process: &process{index: 1}, number: 1}
 	body := retryable("findAndModify", "x.history", protocol.Reap, "session")
 	first, second := r.recordCall(worker, nil, body), r.recordCall(worker, nil, body)
@@ -194,7 +195,7 @@ func TestLateOriginalBecomesASeparateCall(t *testing.T) {
 
 // A claim matches nothing, its connection breaks, and the driver's retry matches.
 func TestRetryErasesTheUndeliveredReply(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	worker := &incarnation{process: &process{index: 1}, number: 1}
 	body := retryable("findAndModify", "x.history", protocol.AttemptClaim, "session")
 	for _, value := range []any{nil, bson.D{{Key: "_id", Value: "attempt"}}} {
@@ -218,7 +219,7 @@ func TestRetryErasesTheUndeliveredReply(t *testing.T) {
 }
 
 func TestRoundOmitsDeliveriesOfEarlierRounds(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	worker := &incarnation{process: &process{index: 1}, number: 1}
 	for _, id := range []string{"old", "new"} {
 		if id == "new" {
@@ -249,7 +250,7 @@ func TestRoundOmitsDeliveriesOfEarlierRounds(t *testing.T) {
 }
 
 func TestInFlightCommandPrecedesProcessClose(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	l := &incarnation{process: &process{index: 1}, number: 1}
 	r.recordReport(l, journal.Event{Kind: journal.ProcessClosed, Process: 1, Data: &journal.Problem{}})
 	r.recordCall(l, nil, bson.D{{Key: "findAndModify", Value: "x.events"}, {Key: "comment", Value: string(protocol.Publish)}})
@@ -261,7 +262,7 @@ func TestInFlightCommandPrecedesProcessClose(t *testing.T) {
 
 // This holds even if another process wrote the document last.
 func TestLeaseKeepsItsHolderAcrossRounds(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	for i, set := range []bson.D{{{Key: "orderedLockToken", Value: "mine"}}, {{Key: "cursor", Value: 9}}} {
 		body := bson.D{{Key: "findAndModify", Value: "x.subscriptions"}, {Key: "comment", Value: "a step"}}
 		by := r.recordCall(&incarnation{process: &process{index: i + 1}, number: 1}, []byte(set[0].Key), body)
@@ -286,7 +287,7 @@ func TestLeaseKeepsItsHolderAcrossRounds(t *testing.T) {
 
 // A no-op write returns the operationTime of the previous write, which is another command's.
 func TestNoOpWriteIsNotTheAuthor(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	send := func(index int, point store.Point, text string) *call {
 		body := bson.D{{Key: "findAndModify", Value: "x.subscriptions"}, {Key: "comment", Value: string(point)}}
 		return r.recordCall(&incarnation{process: &process{index: index}, number: 1}, []byte(text), body)
@@ -314,7 +315,7 @@ func TestNoOpWriteIsNotTheAuthor(t *testing.T) {
 
 // The reply to a retry has the time of the latest write, which may be another command's.
 func TestRetriedCommandIsNotAttributedByTime(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	changed := bson.D{{Key: "value", Value: bson.D{{Key: "_id", Value: "s"}}}, {Key: "operationTime", Value: bson.Timestamp{T: 7}}}
 	send := func(index int) *call {
 		body := retryable("findAndModify", "x.subscriptions", protocol.CursorAdvance, fmt.Sprint(index))
@@ -336,7 +337,7 @@ func TestRetriedCommandIsNotAttributedByTime(t *testing.T) {
 
 // After a failover, all drivers retry their commands.
 func TestLeaseAcquisitionIsAttributedByToken(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	var taker *call
 	for index, token := range []string{"hers", "mine"} {
 		body := retryable("findAndModify", "x.subscriptions", protocol.OrderLease, token)
@@ -358,7 +359,7 @@ func TestLeaseAcquisitionIsAttributedByToken(t *testing.T) {
 
 // After a failover no reply says who wrote, and a request for a lease names the same fields.
 func TestARenewalIsAttributedToTheCommandWithItsToken(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	var renewal *call
 	for index, token := range []string{"hers", "mine"} {
 		body := retryable("findAndModify", "x.subscriptions", protocol.OrderHeartbeat, token)
@@ -378,7 +379,7 @@ func TestARenewalIsAttributedToTheCommandWithItsToken(t *testing.T) {
 
 // The document no longer has the token after the release.
 func TestReleaseIsAttributedByOldToken(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	body := retryable("update", "x.history", protocol.AttemptRelease, "session")
 	worker := &incarnation{process: &process{index: 1}, number: 1}
 	r.recordCall(worker, []byte("lockToken mine"), body)
@@ -396,7 +397,7 @@ func TestReleaseIsAttributedByOldToken(t *testing.T) {
 
 // A single result covers the whole batch.
 func TestBatchCompletionRecordsOneCallPerDelivery(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	var updates bson.A
 	for _, id := range []string{"old", "new"} {
 		updates = append(updates, bson.D{{Key: "q", Value: bson.D{{Key: "_id", Value: id}}}, {Key: "u", Value: bson.D{}}})

@@ -6,11 +6,12 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 func TestAServicesOwnCollectionIsNotRecorded(t *testing.T) {
-	r := newRecord()
+	r := newRecord(&clock.Clock{})
 	r.recordCall(&incarnation{process: &process{}}, wire.Frame{}, bson.D{
 		{Key: "find", Value: "a.b.subscriptions"}, {Key: "comment", Value: string(protocol.SubscriptionFind)},
 	})

@@ -15,6 +15,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
@@ -25,9 +26,11 @@ type Data struct {
 	// Sources names the collections and calls that are listed. Unlisted names the others: a
 	// collection that is too large, and a call that the workers also make without a job.
 	Sources, Unlisted []string
-	// Due says how far a date lies in the future, by its collection and field. An expiry is left
-	// out.
+	// Due says how far a date lies in the future, by its collection and field. That of a TTL
+	// index is left out.
 	Due map[string]time.Duration
+	// Matches says which calls have repeated an earlier one, or its key.
+	Matches provider.Matches
 }
 
 // documents has those of one collection, by their encoded _id.
@@ -140,6 +143,7 @@ func (d *database) list(ctx context.Context, collection string) (documents, erro
 func (r *run) listData() (Data, error) {
 	data := Data{Sources: r.writtenSources(), Unlisted: r.record.profile.callsWithoutJob(), Due: map[string]time.Duration{}}
 	data.Listing = outcome.Listing{Start: r.record.began, Lasted: r.record.now() + publisherSkew, Records: r.provider.Effects()}
+	data.Matches = r.provider.Matches()
 	names, err := r.database.allCollections(r.context)
 	if err != nil {
 		return data, err
@@ -153,14 +157,21 @@ func (r *run) listData() (Data, error) {
 		if err != nil {
 			return data, err
 		}
-		r.addExpired(name, listed)
+		r.expiring.addExpired(source, listed)
+		indexes, err := r.ttlIndexes(name)
+		if err != nil {
+			return data, inconclusive(err)
+		}
 		if listed == nil {
 			data.Unlisted = append(data.Unlisted, source)
 		}
 		for _, id := range slices.Sorted(maps.Keys(listed)) {
-			if err := data.add(source, listed[id], time.Now().Add(r.skew)); err != nil {
+			if err := data.add(source, listed[id], r.clock.Now().Add(r.skew)); err != nil {
 				return data, err
 			}
+		}
+		for _, index := range indexes {
+			delete(data.Due, source+"."+index.Key[0].Key)
 		}
 	}
 	data.Sources = slices.DeleteFunc(data.Sources, func(source string) bool { return slices.Contains(data.Unlisted, source) })
@@ -180,7 +191,7 @@ func (d *Data) add(source string, stored bson.Raw, now time.Time) error {
 	d.Sources = append(d.Sources, source)
 	fields, err := stored.Elements()
 	for _, field := range fields {
-		if date, ok := field.Value().TimeOK(); ok && date.After(now) && !expiryField.MatchString(field.Key()) {
+		if date, ok := field.Value().TimeOK(); ok && date.After(now) {
 			d.Due[source+"."+field.Key()] = date.Sub(now)
 		}
 	}
@@ -190,9 +201,7 @@ func (d *Data) add(source string, stored bson.Raw, now time.Time) error {
 // undoWrites brings the collections back to the baseline, and makes the provider forget its calls.
 func (r *run) undoWrites() error {
 	r.provider.Reset()
-	r.expiring.mu.Lock()
-	defer r.expiring.mu.Unlock()
-	clear(r.expiring.byCollection)
+	r.expiring.reset()
 	names, err := r.database.allCollections(r.context)
 	if err != nil {
 		return err

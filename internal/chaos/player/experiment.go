@@ -42,6 +42,14 @@ const (
 // MaxAttempts is how often a job kills its worker, or fails, before it may succeed.
 const MaxAttempts = 6
 
+// maxRetries is how many retries within one attempt fail too. An SDK makes fewer, so its handler
+// fails. A handler that tries until it succeeds gets through.
+const maxRetries = 10
+
+// maxCallHold is how long an outside call is held, since its client would give up after a lease of
+// minutes.
+const maxCallHold = 4 * time.Second
+
 // stage is the state of an experiment while the events of one load are handled.
 type stage struct {
 	experiment
@@ -52,8 +60,8 @@ type stage struct {
 	mu       sync.Mutex
 	attempts attemptCounter
 	victim   *incarnation // the first that the experiment has hit
-	// failsUntil makes the retries within a failed handler fail too.
-	failsUntil map[*incarnation]time.Time
+	// failsAgain says how many retries within a failed handler fail too.
+	failsAgain map[*incarnation]int
 	delayed    map[*incarnation]bool // see races
 	refused    map[string]bool       // see refusesPolls
 	progress
@@ -73,7 +81,7 @@ func (r *run) newStage(trial *Trial) *stage {
 	life := r.life()
 	return &stage{
 		experiment: trial.experiment, script: trial.script, life: life, jobs: max(1, life.Attempts) * max(1, trial.Events),
-		failsUntil: map[*incarnation]time.Time{}, delayed: map[*incarnation]bool{}, refused: map[string]bool{},
+		failsAgain: map[*incarnation]int{}, delayed: map[*incarnation]bool{}, refused: map[string]bool{},
 	}
 }
 
@@ -100,8 +108,8 @@ func (s *stage) hasFailuresLeft() bool {
 func (r *run) hold(s *stage, timeout time.Duration, until func(progress) bool) (inTime bool) {
 	r.activeFaults.Add(1)
 	defer r.activeFaults.Add(-1)
-	for deadline := time.Now().Add(timeout); !until(s.current()); sleep(r.context, pollInterval) {
-		if time.Now().After(deadline) || r.context.Err() != nil || s.current().isOver {
+	for began := r.clock.Now(); !until(s.current()); sleep(r.context, pollInterval/4) {
+		if r.since(began) > timeout || r.context.Err() != nil || s.current().isOver {
 			return false
 		}
 	}
@@ -152,7 +160,7 @@ func (s *stage) refusesPoll(l *incarnation, name string) bool {
 
 // awaitRefusedPolls waits until each kind of poll has failed, or no further one comes.
 func (r *run) awaitRefusedPolls(s *stage) error {
-	_, err := r.wait(pollingTime, func() bool {
+	_, err := r.wait(max(pollingTime, r.sweepTime()), func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for name := range s.life.polls {
@@ -162,7 +170,9 @@ func (r *run) awaitRefusedPolls(s *stage) error {
 		}
 		return len(s.refused) > 0
 	})
-	sleep(r.context, minQuiet)
+	if err == nil {
+		err = r.pause(minQuiet)
+	}
 	s.update(func() { s.isOver = true })
 	return err
 }
@@ -170,18 +180,18 @@ func (r *run) awaitRefusedPolls(s *stage) error {
 // begin counts a handler's start. attempt is 0 for a step that a handler repeats, and fault is what
 // the experiment does to the step.
 func (s *stage) begin(l *incarnation, step *Step) (attempt int, fault handlerFault) {
-	lease := l.run.lease()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.attempts.observe(s.life, l.key(), step) {
-		if time.Now().Before(s.failsUntil[l]) {
+		if s.failsAgain[l] > 0 {
+			s.failsAgain[l]--
 			return 0, failsStep
 		}
 		return 0, 0
 	}
 	attempt = s.attempts.started
 	s.tookJob = s.tookJob || (l.process == s.onlyFor && !s.isOver)
-	delete(s.failsUntil, l)
+	delete(s.failsAgain, l)
 	if attempt > 1 && (!s.everyTime || attempt > MaxAttempts*s.jobs) {
 		return attempt, 0
 	}
@@ -193,7 +203,7 @@ func (s *stage) begin(l *incarnation, step *Step) (attempt int, fault handlerFau
 		fault = failsStep
 	}
 	if fault == failsStep {
-		s.failsUntil[l] = time.Now().Add(lease / 2)
+		s.failsAgain[l] = maxRetries
 	}
 	return attempt, fault
 }
@@ -222,7 +232,7 @@ func (l *incarnation) atHandlerStart(ctx context.Context, s *stage, step *Step, 
 	case fault == terminatesHolder:
 		l.terminateInHandler(step.Name)
 	case fault == outlivesLease:
-		l.holdUntilTakeover(s, step.Name)
+		l.holdUntilTakeover(s, step)
 	case s.atStart == outlivesLease && attempt > s.jobs:
 		l.holdRival(s)
 	case s.life.Posts || attempt > s.jobs:
@@ -245,25 +255,33 @@ func (l *incarnation) terminateInHandler(point string) {
 	r.activeFaults.Add(1)
 	r.tasks.Go(func() {
 		defer r.activeFaults.Add(-1)
-		select {
-		case <-l.exited:
-		case <-r.context.Done():
-		case <-time.After(closeLimit):
-			l.kill(restartAfter)
+		for began := r.clock.Now(); !l.isDead() && r.context.Err() == nil; sleep(r.context, pollInterval) {
+			if r.since(began) > closeLimit {
+				l.kill(restartAfter)
+			}
 		}
 	})
-	sleep(r.context, min(r.lease()/4, 500*time.Millisecond))
+	r.clock.Sleep(r.context, min(r.lease()/4, 500*time.Millisecond))
 }
 
-// holdUntilTakeover holds a handler until another worker has started its job. The worker's writes
-// to the queue wait meanwhile, its heartbeats among them.
-func (l *incarnation) holdUntilTakeover(s *stage, point string) {
+// holdUntilTakeover holds a worker's writes to the queue, its heartbeats among them, until another
+// worker has started its job. The handler's step is held as long, or a call for maxCallHold.
+func (l *incarnation) holdUntilTakeover(s *stage, step *Step) {
 	r := l.run
-	l.recordHold(point)
-	if r.hold(s, r.patience(), func(p progress) bool { return p.hasRival }) {
-		l.remark("goes on, although another worker has its job")
+	l.recordHold(step.Name)
+	r.activeFaults.Add(1)
+	r.tasks.Go(func() {
+		defer r.activeFaults.Add(-1)
+		if r.hold(s, r.patience(), func(p progress) bool { return p.hasRival }) {
+			l.remark("goes on, although another worker has its job")
+		}
+		s.update(func() { s.isResumed = true })
+	})
+	limit := r.patience()
+	if step.Kind == Call {
+		limit = maxCallHold
 	}
-	s.update(func() { s.isResumed = true })
+	r.hold(s, limit, func(p progress) bool { return p.isResumed })
 }
 
 // holdRival holds the job's new handler while the old holder ends it. If that worker gives up
@@ -278,7 +296,7 @@ func (l *incarnation) holdRival(s *stage) {
 		return
 	}
 	l.remark("is held")
-	if r.hold(s, max(r.lease()*2/3, 2*s.life.Takes), func(p progress) bool { return p.sentEnd }) {
+	if r.hold(s, max(min(r.lease()*2/3, maxCallHold), 2*s.life.Takes), func(p progress) bool { return p.sentEnd }) {
 		r.holdFault(min(minQuiet, r.lease()/6), func() {})
 	}
 	s.update(func() { s.isRivalResumed = true })

@@ -1,78 +1,95 @@
 package player
 
-// A queue may delete a finished job after its retention, and a test's retention is short. Whether
-// that has happened when a trial ends is chance, so the data has such a document as it last was.
+// A TTL index deletes a document some time after its date, and a trial with a fault lasts longer
+// than one without. So the data has such a document as it last was. That holds only where no process
+// has deleted anything, since a document that is gone may then be the process's doing.
 
 import (
-	"regexp"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// expiryField matches the name of a date after which a document is deleted.
-var expiryField = regexp.MustCompile(`(?i)expire|ttl|delete|purge`)
-
-// expiring has the last version of each document of the queue that has such a date.
+// expiring is what a trial remembers of the collections that have a TTL index.
 type expiring struct {
-	mu           sync.Mutex
+	mu sync.Mutex
+	// changed has the collections that were written since they were read, and deletedIn those in
+	// which a process has deleted.
+	changed, deletedIn []string
+
+	// Only the goroutine that drives the run uses these.
+	readAt       time.Duration
 	byCollection map[string]documents
 }
 
-// expiryOf returns the zero time for a document that does not expire.
-func expiryOf(stored bson.Raw) time.Time {
-	fields, _ := stored.Elements() // the server has sent it
-	for _, field := range fields {
-		if date, ok := field.Value().TimeOK(); ok && expiryField.MatchString(field.Key()) {
-			return date
-		}
+func (e *expiring) note(step *Step) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if step.Changes && step.Collection != "" {
+		e.changed = withOnce(e.changed, step.Collection)
 	}
-	return time.Time{}
-}
-
-// watchExpiring reads a foreign queue's collections shortly after each change.
-func (r *run) watchExpiring() {
-	for r.context.Err() == nil {
-		sleep(r.context, minQuiet)
-		r.record.mu.Lock()
-		changed := r.record.changedInQueue
-		r.record.changedInQueue = nil
-		r.record.mu.Unlock()
-		for _, collection := range changed {
-			r.keepExpiring(collection)
-		}
+	if step.Changes && step.deletes {
+		e.deletedIn = withOnce(e.deletedIn, step.Collection)
 	}
 }
 
-func (r *run) keepExpiring(collection string) {
-	r.expiring.mu.Lock()
-	defer r.expiring.mu.Unlock()
-	listed, _ := r.database.list(r.context, collection) // the trial's own listing reports an error
-	if r.expiring.byCollection[collection] == nil {
-		r.expiring.byCollection[collection] = documents{}
-	}
-	for id, stored := range listed {
-		if !expiryOf(stored).IsZero() {
-			r.expiring.byCollection[collection][id] = stored
-		}
-	}
+func (e *expiring) reset() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.deletedIn = nil
+	e.byCollection = map[string]documents{}
 }
 
-// addExpired adds the documents that have gone after their expiry.
-func (r *run) addExpired(collection string, listed documents) {
-	r.expiring.mu.Lock()
-	defer r.expiring.mu.Unlock()
-	for id, stored := range r.expiring.byCollection[collection] {
-		if listed != nil && listed[id] == nil && expiryOf(stored).Before(time.Now().Add(r.skew)) {
-			listed[id] = stored
+// keepExpiring reads the collections shortly after each change.
+func (r *run) keepExpiring() {
+	e := &r.expiring
+	if e.byCollection == nil || r.record.now()-e.readAt < minQuiet {
+		return
+	}
+	e.readAt = r.record.now()
+	e.mu.Lock()
+	changed := e.changed
+	e.changed = nil
+	e.mu.Unlock()
+	for _, collection := range changed {
+		if !r.isCompared(collection) {
+			continue
+		}
+		// The trial's own listing reports an error.
+		if indexes, _ := r.ttlIndexes(collection); len(indexes) > 0 {
+			listed, _ := r.database.list(r.context, collection)
+			e.addExpired(collection, listed)
+			e.byCollection[collection] = listed
 		}
 	}
 }
 
-// noteQueueChange needs the record's lock.
-func (r *record) noteQueueChange(collection string) {
-	if r.queue != nil && r.isOfQueue(collection) {
-		r.changedInQueue = withOnce(r.changedInQueue, collection)
+// addExpired adds the documents that the server has deleted.
+func (e *expiring) addExpired(collection string, listed documents) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if listed == nil || slices.Contains(e.deletedIn, collection) {
+		return
 	}
+	present := maps.Clone(listed)
+	maps.Copy(listed, e.byCollection[collection])
+	maps.Copy(listed, present)
+}
+
+// ttlIndex is an index that deletes documents.
+type ttlIndex struct {
+	Key     bson.D `bson:"key"`
+	Seconds *int64 `bson:"expireAfterSeconds"`
+	Partial bson.D `bson:"partialFilterExpression"`
+}
+
+func (r *run) ttlIndexes(collection string) (indexes []ttlIndex, err error) {
+	cursor, err := r.database.collection(collection).Indexes().List(r.context)
+	if err == nil {
+		err = cursor.All(r.context, &indexes)
+	}
+	return slices.DeleteFunc(indexes, func(index ttlIndex) bool { return index.Seconds == nil }), err
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 )
 
 func TestAReplicaSetThatDoesNotRecoverIsNoViolation(t *testing.T) {
@@ -24,7 +26,7 @@ func TestAReplicaSetThatDoesNotRecoverIsNoViolation(t *testing.T) {
 
 func TestAServiceMayTakeLongWhileItsBacklogShrinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &run{context: t.Context(), record: newRecord(), options: Options{Service: &Service{}}, errs: make(chan error, 1)}
+		r := &run{context: t.Context(), record: newRecord(&clock.Clock{}), options: Options{Service: &Service{}}, errs: make(chan error, 1)}
 		r.record.groups = []group{{name: "billing", topic: "order"}}
 		r.record.events = []published{{id: "a", topic: "order"}, {id: "b", topic: "order"}, {id: "c", topic: "order"}}
 		errStillWaiting := errors.New("still waiting")

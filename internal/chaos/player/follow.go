@@ -86,14 +86,21 @@ func (r *record) isOfProtocol(collection string) bool {
 	return signatures[kindOf(collection)] != nil && slices.Contains(r.prefixes, prefixOf(collection))
 }
 
-// isDataCommand reports whether a command reads or writes documents. Opening a change stream does
-// not count.
+// structureCommands work on a collection, but not on its documents.
+var structureCommands = []string{
+	"create", "collMod", "drop", "renameCollection", "createIndexes", "dropIndexes", "listIndexes", "createSearchIndexes",
+	"listSearchIndexes", "collStats", "killCursors",
+}
+
+// isDataCommand reports whether a command reads or writes documents. Any that names a collection is
+// taken to do so, unless it is known not to. Opening a change stream does not count.
 func isDataCommand(body bson.D) bool {
 	name := body[0].Key
 	if name == "aggregate" {
 		return !document.Has(first(body, "pipeline"), "$changeStream")
 	}
-	return name == "find" || slices.Contains(writeCommands, name)
+	_, namesCollection := body[0].Value.(string)
+	return name == "bulkWrite" || (namesCollection && !slices.Contains(structureCommands, name) && !slices.Contains(sessionCommands, name))
 }
 
 // kindOfCommand names a command outside the protocol, as in "update jobs (-lockedAt, status)". A

@@ -3,11 +3,12 @@ package player
 import (
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 func TestACommandOutsideTheProtocolIsNamedByItsKind(t *testing.T) {
-	r, l := newRecord(), &incarnation{process: &process{}}
+	r, l := newRecord(&clock.Clock{}), &incarnation{process: &process{}}
 	r.database = "shop"
 	for text, want := range map[string]string{
 		`{"find": "jobs", "$db": "shop", "comment": "the user's"}`: "find jobs",
@@ -26,7 +27,7 @@ func TestACommandOutsideTheProtocolIsNamedByItsKind(t *testing.T) {
 }
 
 func TestALeaseOnADeliveryMakesAWorkerForeign(t *testing.T) {
-	r, l := newRecord(), &incarnation{process: &process{}}
+	r, l := newRecord(&clock.Clock{}), &incarnation{process: &process{}}
 	r.named(l, parseCommand(t, `{"find": "p.subscriptions", "filter": {"consumerGroup": "g", "topic": "t"}}`))
 	if r.isForeign() {
 		t.Fatal("a worker that has only subscribed is foreign")
@@ -54,7 +55,7 @@ func TestRepliesCountDocumentsOfAnyWidthAndCommand(t *testing.T) {
 }
 
 func TestTwoUpdatesOfOneFieldHaveTwoNames(t *testing.T) {
-	r, l := newRecord(), &incarnation{process: &process{}}
+	r, l := newRecord(&clock.Clock{}), &incarnation{process: &process{}}
 	for _, c := range []struct{ update, want string }{
 		{`{"$setOnInsert": {"cents": 0}}`, "update orders (cents)"},
 		{`{"$inc": {"cents": 1}}`, "update orders (cents) [$inc]"},

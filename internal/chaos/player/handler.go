@@ -136,14 +136,14 @@ func (r *run) handle(ctx context.Context, l *incarnation, event postedEvent) err
 		l.trace(*step)
 		switch {
 		case do.fails:
-			sleep(ctx, do.hold)
+			r.clock.Sleep(ctx, do.hold)
 			return refused
 		case !r.recordStep(l, task, journal.EffectPerformed, protocol.Effect, charge):
 			return lost
 		case do.untilLost:
 			r.awaitLostAttempt(ctx)
 		default:
-			sleep(ctx, do.hold+time.Duration(do.leases)*r.lease())
+			r.clock.Sleep(ctx, do.hold+time.Duration(do.leases)*r.lease())
 		}
 		return answered
 	})
@@ -170,8 +170,8 @@ func (r *run) scriptOf(call int64) script {
 // awaitLostAttempt waits until an attempt of this round is recorded as worker_lost. It gives up if
 // the workers take far longer than a lease for that.
 func (r *run) awaitLostAttempt(ctx context.Context) {
-	deadline := time.Now().Add(r.lease() + settleTime/2)
-	for ctx.Err() == nil && time.Now().Before(deadline) && !r.record.hasLostAttempt() {
+	deadline := r.clock.Now().Add(r.lease() + settleTime/2)
+	for ctx.Err() == nil && r.clock.Now().Before(deadline) && !r.record.hasLostAttempt() {
 		sleep(ctx, pollInterval)
 	}
 }

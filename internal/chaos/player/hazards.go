@@ -42,7 +42,7 @@ func (l *incarnation) skewClock(request wire.Frame, body bson.D, point string) {
 	encode := func(date bson.DateTime) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(date)) }
 	skewed := false
 	eachDate(body, func(date bson.DateTime) {
-		if time.Since(date.Time()).Abs() < aboutNow {
+		if l.run.since(date.Time()).Abs() < aboutNow {
 			copy(request, bytes.ReplaceAll(request, encode(date), encode(date-bson.DateTime(publisherSkew.Milliseconds()))))
 			skewed = true
 		}
@@ -75,7 +75,9 @@ const expiryTime = 3 * time.Second
 // documents whose time has come. It never deletes one early, since a queue may rely on its
 // retention. Then it restarts the workers, which must not repeat the work.
 func (r *run) expireHistory() (deleted int64, err error) {
-	sleep(r.context, expiryTime)
+	if err := r.pause(expiryTime); err != nil {
+		return 0, err
+	}
 	names, err := r.database.allCollections(r.context)
 	if err != nil {
 		return 0, err
@@ -123,8 +125,8 @@ func (r *run) awaitOwnDeletion() (deleted int64, err error) {
 		return stored
 	}
 	before := count()
-	for end := time.Now().Add(cursorTime); err == nil && deleted == 0 && time.Now().Before(end); deleted = before - count() {
-		sleep(r.context, time.Second)
+	for began := r.clock.Now(); err == nil && deleted == 0 && r.since(began) < cursorTime; deleted = before - count() {
+		err = r.pause(time.Second)
 	}
 	if err != nil {
 		return 0, inconclusive(err)
@@ -133,29 +135,17 @@ func (r *run) awaitOwnDeletion() (deleted int64, err error) {
 }
 
 func (r *run) deleteExpired(name string) (deleted int64, err error) {
-	var indexes []struct {
-		Key     bson.D `bson:"key"`
-		Seconds *int64 `bson:"expireAfterSeconds"`
-		Partial bson.D `bson:"partialFilterExpression"`
-	}
-	collection := r.database.collection(name)
-	cursor, err := collection.Indexes().List(r.context)
+	indexes, err := r.ttlIndexes(name)
 	if err != nil {
 		return 0, err
 	}
-	if err := cursor.All(r.context, &indexes); err != nil {
-		return 0, err
-	}
 	for _, index := range indexes {
-		if index.Seconds == nil {
-			continue
-		}
-		limit := time.Now().Add(r.skew - time.Duration(*index.Seconds)*time.Second)
+		limit := r.clock.Now().Add(r.skew - time.Duration(*index.Seconds)*time.Second)
 		filters := bson.A{bson.M{index.Key[0].Key: bson.M{"$lte": limit}}}
 		if len(index.Partial) > 0 {
 			filters = append(filters, index.Partial)
 		}
-		result, err := collection.DeleteMany(r.context, bson.M{"$and": filters})
+		result, err := r.database.collection(name).DeleteMany(r.context, bson.M{"$and": filters})
 		if err != nil {
 			return 0, err
 		}

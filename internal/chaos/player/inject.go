@@ -220,11 +220,11 @@ func (r *run) stall(fault *journal.Fault) {
 		r.holdFault(fault.Span, func() {})
 		return
 	}
-	began := time.Now()
+	began := r.clock.Now()
 	r.awaitLostAttempt(r.context)
 	r.record.mu.Lock()
 	defer r.record.mu.Unlock()
-	fault.Span = time.Since(began).Round(time.Millisecond)
+	fault.Span = r.since(began).Round(time.Millisecond)
 }
 
 func (r *run) printFault(process string, fault faults.Fault) {
@@ -249,7 +249,7 @@ func (r *run) say(process, what string) {
 func (r *run) holdFault(span time.Duration, then func()) {
 	r.activeFaults.Add(1)
 	defer r.activeFaults.Add(-1)
-	sleep(r.context, span)
+	r.clock.Sleep(r.context, span)
 	then()
 }
 

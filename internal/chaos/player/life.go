@@ -18,9 +18,20 @@ type Profile struct {
 	life  atomic.Pointer[Life]
 	names commandNames
 
-	mu        sync.Mutex
-	idleCalls []string // made before a bench had its first job
-	reads     []string
+	mu           sync.Mutex
+	idleCalls    []string // made before a bench had its first job
+	reads        []string
+	routineCalls []string // all that idle workers make, also reads and ignored ones
+}
+
+// isRoutineCall reports whether idle workers make a call. isIdle says that they are idle now.
+func (p *Profile) isRoutineCall(name string, isIdle bool) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if isIdle {
+		p.routineCalls = withOnce(p.routineCalls, name)
+	}
+	return slices.Contains(p.routineCalls, name)
 }
 
 // callsWithoutJob names the calls that cannot be compared, since no job causes them.
@@ -30,7 +41,7 @@ func (p *Profile) callsWithoutJob() []string {
 	return slices.Clone(p.idleCalls)
 }
 
-// Reads names the workers' calls that are not compared because of their method, such as GET.
+// Reads names the workers' calls that are not compared because they only read.
 func (p *Profile) Reads() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -46,8 +57,12 @@ func (p *Profile) noteCall(list *[]string, name string) {
 
 // Life describes a job's way through a queue. The steps are named by their injection points.
 type Life struct {
-	// Collection has the jobs, and Claim is the write with which a worker takes one.
+	// Collection has the jobs, and Claim is the write with which a worker takes one. Both are empty
+	// for workers that claim nothing, such as the relay of an outbox.
 	Collection, Claim string
+	// WritesBeforeHandler says that a worker updates the queue again between its claim and its
+	// handler.
+	WritesBeforeHandler bool
 	// Starts has the first call or write of each handler, and LastEffect the last. A handler that
 	// writes only to the queue's collections shows neither.
 	Starts     []string
@@ -65,6 +80,8 @@ type Life struct {
 	// Queue has the queue's collections. LeftOut has those of them that hold no jobs and are not
 	// compared: the user has named them, or idle workers keep changing them.
 	Queue, LeftOut []string
+	// FollowUps has those to which both the publisher and a worker add documents.
+	FollowUps []string
 	// Results has each field of the queue, after its collection, that is written after the claim.
 	// Final has those of the last end, and Claimed those of the claim.
 	Results, Final, Claimed map[string]bool
@@ -148,8 +165,8 @@ func withOnce(names []string, name string) []string {
 	return append(names, name)
 }
 
-// learnPolls returns the collections of the polls in a trace.
-func (l *Life) learnPolls(trace Trace) (polled []string) {
+// learnPolls takes a command for a poll if a process repeats it without effect.
+func (l *Life) learnPolls(trace Trace) {
 	type sender struct{ process, name string }
 	counts := map[sender]int{}
 	for _, step := range trace {
@@ -159,16 +176,16 @@ func (l *Life) learnPolls(trace Trace) (polled []string) {
 		counts[sender{step.Process, step.Name}]++
 		if counts[sender{step.Process, step.Name}] >= minPolls {
 			l.polls[step.Name] = true
-			polled = withOnce(polled, step.Collection)
 		}
 	}
-	return polled
 }
 
-// learnForeignQueue finds the queue's collections. That workers poll a collection is not enough,
-// since a metric may count the ledger: jobs must be published there, or be changed there.
+// learnForeignQueue finds the queue's collections. Only what idle workers poll counts, since a
+// handler may read its own data many times. Even that is not enough, since a metric may count the
+// ledger: jobs must be published there, or be changed there.
 func (l *Life) learnForeignQueue(queue *Queue, trace Trace) {
-	polled := l.learnPolls(trace)
+	l.learnPolls(trace)
+	var polled []string
 	for _, command := range queue.polls {
 		l.polls[command.name] = true
 		polled = append(polled, command.collection)
@@ -187,6 +204,12 @@ func (l *Life) learnForeignQueue(queue *Queue, trace Trace) {
 	}
 	slices.Sort(l.Queue)
 	for _, collection := range l.Queue {
+		addsJob := func(step Step) bool {
+			return step.Process != publisher && step.Collection == collection && step.Creates && step.Changes && !l.background[step.Name]
+		}
+		if published[collection] && slices.ContainsFunc(trace, addsJob) {
+			l.FollowUps = append(l.FollowUps, collection)
+		}
 		if !published[collection] && (slices.Contains(queue.restless, collection) || matchesAny(queue.named, collection)) {
 			l.LeftOut = append(l.LeftOut, collection)
 		}
@@ -196,6 +219,21 @@ func (l *Life) learnForeignQueue(queue *Queue, trace Trace) {
 // isOfHandler reports whether a step is a call, or a write outside the queue.
 func (l *Life) isOfHandler(step *Step) bool {
 	return step.Writes && step.Name != commitCommand && !slices.Contains(l.Queue, step.Collection)
+}
+
+// HasSharedEffect reports whether one kind of a handler's step has had an effect in two processes.
+func (l *Life) HasSharedEffect(trace Trace) bool {
+	madeBy := map[string]string{}
+	for _, step := range l.work(trace) {
+		if !l.isOfHandler(&step) || !step.Changes {
+			continue
+		}
+		if other, ok := madeBy[step.Name]; ok && other != step.Process {
+			return true
+		}
+		madeBy[step.Name] = step.Process
+	}
+	return false
 }
 
 // work returns the steps with which workers have moved a job on.
@@ -225,6 +263,9 @@ func (l *Life) learnSteps(work Trace) {
 	for _, field := range work[claim].Fields {
 		l.Claimed[l.Collection+"."+field] = true
 	}
+	l.WritesBeforeHandler = last >= 0 && slices.ContainsFunc(work[claim:first], func(step Step) bool {
+		return step.Name != l.Claim && !step.Creates
+	})
 	if last < 0 {
 		last = max(claim, len(work)-2)
 	}
@@ -350,6 +391,16 @@ func (l *Life) takeover(trace Trace) time.Duration {
 		}
 	}
 	return 0
+}
+
+// isHandling reports whether a worker has begun a job, and none has ended it. It needs no life.
+func (r *record) isHandling() bool {
+	r.mu.Lock()
+	hasBegun := r.queue != nil && slices.ContainsFunc(r.trace, func(s Step) bool {
+		return s.Changes && s.Process != publisher && !r.queue.background[s.Name]
+	})
+	r.mu.Unlock()
+	return hasBegun && !r.hasEndedJob()
 }
 
 // hasEndedJob reports whether the round's last change is a write to the queue that has followed a

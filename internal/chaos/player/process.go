@@ -14,7 +14,6 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/fencepost-sim/fencepost/internal/backend/child"
 	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
@@ -49,6 +48,8 @@ type incarnation struct {
 	endpoint *provider.Endpoint // nil for the reference worker
 	exited   chan struct{}      // closed after it exits
 
+	startedAt  time.Time   // in real time
+	isGuarded  atomic.Bool // the guard has seen a connection of it
 	killGroup  func()
 	goroutines atomic.Int64 // as last reported
 	watches    atomic.Bool  // it has opened a change stream
@@ -82,7 +83,9 @@ var ErrPublisher = fmt.Errorf("%w: the publisher has failed", ErrWorker)
 func (p *process) supervise(ctx context.Context) error {
 	for failures := 0; ctx.Err() == nil; {
 		p.incarnations++
+		done := p.run.clock.Busy()
 		l, err := p.spawn(ctx, p.incarnations)
+		done()
 		if err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrWorker, p.name, err)
 		}
@@ -122,7 +125,7 @@ func (p *process) spawn(ctx context.Context, number int) (*incarnation, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &incarnation{process: p, number: number, proxy: listener, exited: make(chan struct{})}
+	l := &incarnation{process: p, number: number, proxy: p.run.clock.Watch(listener), exited: make(chan struct{}), startedAt: time.Now()}
 	l.command = p.launch(l)
 	l.command.Stdout = l.output()
 	l.command.Stderr = io.MultiWriter(&l.stderr, l.output())
@@ -136,7 +139,7 @@ func (p *process) spawn(ctx context.Context, number int) (*incarnation, error) {
 	if p.opaque {
 		err = l.startProgram()
 	} else {
-		l.killGroup, err = child.StartGroup(l.command)
+		err = l.startGroup(nil)
 	}
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
@@ -152,6 +155,7 @@ func (p *process) spawn(ctx context.Context, number int) (*incarnation, error) {
 // handleExit records the exit, and reports whether to restart and after what delay.
 func (l *incarnation) handleExit(exitErr error) (restart bool, pause time.Duration) {
 	l.reapChildren()
+	l.releasePorts()
 	_ = l.proxy.Close()
 	if l.endpoint != nil {
 		l.endpoint.Close()
@@ -186,7 +190,7 @@ func (l *incarnation) reapChildren() {
 	l.mu.Lock()
 	killed := l.killed
 	l.mu.Unlock()
-	for waited := time.Duration(0); killed == "" && waited < closeLimit && l.signal(0) == nil; waited += pollInterval {
+	for began := l.run.clock.Now(); killed == "" && l.run.since(began) < closeLimit && l.signal(0) == nil && l.run.context.Err() == nil; {
 		sleep(l.run.context, pollInterval)
 	}
 	l.killGroup()
@@ -211,9 +215,11 @@ func (l *incarnation) kill(restart time.Duration) {
 func (l *incarnation) freeze(span time.Duration) (thawed <-chan struct{}) {
 	done := make(chan struct{})
 	l.run.record.emit(journal.ProcessFrozen, l.index, &journal.Pause{Span: span})
+	l.run.clock.Freeze(l.command.Process.Pid, true)
 	_ = l.signal(sigStop)
 	l.run.tasks.Go(func() {
 		l.run.holdFault(span, func() {
+			l.run.clock.Freeze(l.command.Process.Pid, false)
 			if !l.isDead() {
 				_ = l.signal(sigCont)
 				l.run.record.emit(journal.ProcessThawed, l.index, nil)

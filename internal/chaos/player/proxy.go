@@ -1,6 +1,7 @@
 package player
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
@@ -38,6 +40,8 @@ type proxyConn struct {
 	client  net.Conn
 	server  net.Conn    // nil until the first request
 	writing atomic.Bool // a write is in flight on the server
+	// wantsNoReply says that the current request is a write with w: 0.
+	wantsNoReply bool
 }
 
 func (k *proxyConn) serve() {
@@ -66,11 +70,22 @@ var helloCommands = []string{"hello", "isMaster", "ismaster"}
 // stays open.
 func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 	body, err := request.Body()
-	if err != nil {
+	if err != nil || len(body) == 0 {
 		return false
 	}
+	if body[0].Key == "findandmodify" { // the server takes both spellings
+		body[0].Key = "findAndModify"
+	}
+	k.wantsNoReply = request.OneWay() && slices.Contains(writeCommands, body[0].Key)
+	if k.wantsNoReply { // only a reply tells what the write has done
+		body = withPath(body, []string{"writeConcern"}, bson.D{{Key: "w", Value: 1}}, false)
+		if request, err = withBody(request, body); err != nil {
+			return false
+		}
+		request.AskForReply()
+	}
 	request, body, err = k.run.database.confine(k.run.context, request, body)
-	if err != nil {
+	if err = cmp.Or(k.escapeError(), err); err != nil {
 		k.run.fail(err)
 		return false
 	}
@@ -79,6 +94,9 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 		return k.ensureConnected() && k.send(request)
 	}
 	request.AskOnce()
+	if body[0].Key == "getMore" { // on a change stream it waits for a write
+		clock.ExpectSilence(k.client)
+	}
 	if slices.Contains(helloCommands, body[0].Key) {
 		return k.forwardHello(request)
 	}
@@ -167,6 +185,7 @@ func (l *incarnation) noteCommand(step *Step, isOwn bool) {
 		return
 	}
 	life := r.life()
+	r.expiring.note(step)
 	isBackground := r.record.noteChange(l, step)
 	if r.options.Service.Ignored.Has(step.Collection) && !slices.Contains(life.Queue, step.Collection) && !r.record.isPublished(step.Collection) {
 		return
@@ -267,6 +286,10 @@ func (k *proxyConn) send(request wire.Frame) bool {
 }
 
 func (k *proxyConn) answer(reply wire.Frame) bool {
+	if k.wantsNoReply {
+		clock.ExpectSilence(k.client)
+		return true
+	}
 	_, err := k.client.Write(reply)
 	return err == nil
 }

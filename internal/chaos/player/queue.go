@@ -24,7 +24,9 @@ type Queue struct {
 	// restless has their collections.
 	background map[string]bool
 	restless   []string
-	lease      atomic.Int64
+	// maxSkip lets the most frequent of those writes come in time.
+	maxSkip time.Duration
+	lease   atomic.Int64
 }
 
 // SetLease sets the time that the queue takes to hand a dead worker's job to another.
@@ -67,11 +69,7 @@ func (r *record) noteChange(l *incarnation, step *Step) (isBackground bool) {
 		seen.changes++
 		l.polls[command] = seen
 	}
-	isBackground = r.queue != nil && r.queue.background[step.Name]
-	if step.Changes && !isBackground {
-		r.noteQueueChange(step.Collection)
-	}
-	return isBackground
+	return r.queue != nil && r.queue.background[step.Name]
 }
 
 // awaitRoutine waits until the workers of a known queue send only its polls. One may poll for its
@@ -196,10 +194,29 @@ func (r *run) refuseForeign() error {
 		ErrWorker, why)
 }
 
+// watchIdleWorkers lets time pass, if that costs little, until a write that comes once a minute has
+// shown twice. Frequent writes make that slow, and are known sooner.
+func (r *run) watchIdleWorkers() error {
+	const enoughChanges = 30
+	_, err := r.wait(2*r.sweepTime(), func() bool {
+		changes := 0
+		for _, step := range r.record.traceSoFar() {
+			if step.Changes && step.At > pollingTime {
+				changes++
+			}
+		}
+		return changes > enoughChanges
+	})
+	return err
+}
+
 // learnQueue watches the foreign workers until they are idle.
 func (r *run) learnQueue() error {
+	if err := r.watchIdleWorkers(); err != nil {
+		return err
+	}
 	var polls map[poll]repetition
-	inTime, err := r.wait(startTime, func() bool {
+	inTime, err := r.wait(r.readyTime(), func() bool {
 		polls = r.idlePolls()
 		return len(polls) > 0
 	})
@@ -209,13 +226,14 @@ func (r *run) learnQueue() error {
 	if !inTime {
 		return fmt.Errorf("%w: the workers poll no collection", ErrWorker)
 	}
-	queue := &Queue{Foreign: r.record.whyForeign(), named: r.options.Service.Queue, background: map[string]bool{}}
+	queue := &Queue{Foreign: r.record.whyForeign(), named: r.options.Service.Queue, background: map[string]bool{}, maxSkip: maxSkip}
 	interval := startTime
 	for command, seen := range polls {
 		queue.polls = append(queue.polls, command)
 		interval = min(interval, (seen.last-seen.first)/time.Duration(seen.count-1))
 		if seen.changes > 1 {
 			queue.background[command.name] = true
+			queue.maxSkip = min(queue.maxSkip, max(minSkip, (seen.last-seen.first)/time.Duration(seen.changes)/2))
 			queue.restless = withOnce(queue.restless, command.collection)
 		}
 	}

@@ -9,8 +9,26 @@ import "time"
 // other leases than that of a job, such as a leader's.
 const missingTime = 10 * time.Second
 
-// patience is how long a trial waits for something that should happen.
-func (r *run) patience() time.Duration { return r.recoveryLimit() - settleTime + missingTime }
+// patience is how long a trial waits for something that should happen. If that costs little, it
+// waits out a backoff of minutes too.
+func (r *run) patience() time.Duration {
+	return r.recoveryLimit() - settleTime + missingTime + 10*r.sweepTime()
+}
+
+// sweepTime is a silence that outlasts a sweep once a minute. It is zero in real time, and shorter
+// for a queue that tolerates only small skips.
+func (r *run) sweepTime() time.Duration {
+	if !r.skips() {
+		return 0
+	}
+	_, limit := r.record.pace()
+	return min(70*time.Second, 40*limit)
+}
+
+// QuietTime is how long the workers of a foreign queue must be still for a trial to end.
+func (b *Bench) QuietTime() time.Duration { return b.run.quietTime() }
+
+func (r *run) quietTime() time.Duration { return max(r.lease()*3/2, r.sweepTime()) }
 
 // awaitData waits until the service has stopped writing, and reports whether that happened in time.
 // The protocol's deliveries have settled by then, so only a stale handler can still write.
@@ -21,13 +39,13 @@ func (r *run) awaitData(trial *Trial, since time.Duration) (settled bool, err er
 		}
 		return true, err
 	}
-	span := r.lease() * 3 / 2
+	span := r.quietTime()
 	if trial.experiment.onlyFor != nil { // its data is not judged
 		span = minQuiet
 	}
-	deadline := time.Now().Add(r.recoveryLimit() + time.Duration(trial.Events)*time.Second)
+	deadline := r.clock.Now().Add(r.recoveryLimit() + 10*r.sweepTime() + time.Duration(trial.Events)*time.Second)
 	for {
-		isQuiet, err := r.awaitQuiet(span, time.Until(deadline))
+		isQuiet, err := r.awaitQuiet(span, -r.since(deadline))
 		if err != nil || !isQuiet {
 			return false, err
 		}
@@ -49,18 +67,18 @@ const minQuiet = 300 * time.Millisecond
 // patienceAfterQuiet returns how long to wait for more work. It is zero if nothing is missing.
 func (r *run) patienceAfterQuiet(trial *Trial, hasWorked bool) (time.Duration, error) {
 	if trial.experiment.everyTime && !trial.Patient && r.stage.Load().hasFailuresLeft() {
-		return r.lease(), nil // the queue may have given up
+		return max(r.lease(), r.sweepTime()), nil // the queue may have given up
 	}
 	if trial.IsComplete == nil {
 		switch {
 		case trial.Patient && r.stage.Load().hasFailuresLeft():
 			return r.patience(), nil
 		case !hasWorked:
-			return r.recoveryLimit(), nil
+			return r.recoveryLimit() + r.sweepTime(), nil
 		case r.record.hasEndedJob():
 			return 0, nil
 		}
-		return missingTime, nil // a slow handler may still run
+		return missingTime + r.sweepTime(), nil // a slow handler may still run
 	}
 	data, err := r.listData()
 	if err != nil {
@@ -72,12 +90,21 @@ func (r *run) patienceAfterQuiet(trial *Trial, hasWorked bool) (time.Duration, e
 	return r.patience(), nil
 }
 
+// TakeoverLimit is the longest lease that can be measured, with or without skipping idle time.
+func TakeoverLimit(skips bool) time.Duration {
+	if skips {
+		return 2 * time.Hour
+	}
+	return settleTime
+}
+
 // awaitTakeover waits until another worker has the job of the one that has had the fault.
 func (r *run) awaitTakeover(report func(took time.Duration)) error {
 	var took time.Duration
-	_, err := r.wait(settleTime, func() bool {
+	began := time.Now()
+	_, err := r.wait(TakeoverLimit(r.skips()), func() bool {
 		took = r.life().takeover(r.record.traceSoFar())
-		return took > 0
+		return took > 0 || time.Since(began) > 2*settleTime // the workers may never be idle
 	})
 	if took > 0 {
 		report(took)

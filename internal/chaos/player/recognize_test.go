@@ -8,6 +8,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
@@ -68,7 +69,7 @@ func parseCommand(t *testing.T, text string) (body bson.D) {
 
 // Pulse updates with operators where the engine has pipelines, and its numbers have 32 bits.
 func TestCommandsInTheFormOfPulseAreNamed(t *testing.T) {
-	r, l := newRecord(), &incarnation{process: &process{}}
+	r, l := newRecord(&clock.Clock{}), &incarnation{process: &process{}}
 	r.prefixes = []string{"p"}
 	for text, want := range map[string]store.Point{
 		`{"insert": "p.events", "documents": [{"_id": "e"}]}`:                                                                              protocol.Publish,
@@ -94,7 +95,7 @@ func TestCommandsInTheFormOfPulseAreNamed(t *testing.T) {
 }
 
 func TestAWorkerThatNamesItsStepsKeepsItsOwnCommands(t *testing.T) {
-	r, l := newRecord(), &incarnation{process: &process{}}
+	r, l := newRecord(&clock.Clock{}), &incarnation{process: &process{}}
 	r.prefixes = []string{"p"}
 	for _, text := range []string{`{"find": "p.history", "comment": "attempt.scan"}`, `{"find": "p.events", "filter": {"_id": "e"}}`} {
 		sent := parseCommand(t, text)

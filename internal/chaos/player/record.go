@@ -10,6 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
@@ -19,6 +20,7 @@ import (
 // so causes precede their effects.
 type record struct {
 	mu               sync.Mutex
+	clock            *clock.Clock
 	began            time.Time      // truncated to milliseconds, the precision of BSON dates
 	tasks            map[string]int // task numbers, by incarnation and name
 	lastTask         int
@@ -33,12 +35,12 @@ type record struct {
 	profile          *Profile
 	// written has the collections that a process has written, and the calls. It is true for those
 	// of the publisher.
-	written        map[string]bool
-	changedInQueue []string        // since watchExpiring has last read them
-	markers        map[string]bool // see isMarker
+	written map[string]bool
+	markers map[string]bool // see isMarker
 	// activeAt is the time of the last own write or call of a handler, and injectedAt that of the
 	// last fault.
 	activeAt, injectedAt time.Duration
+	steppedAt            time.Duration // of the last step in the trace; see pace
 	*round
 	feed
 }
@@ -78,9 +80,10 @@ type entry struct {
 	event journal.Event
 }
 
-func newRecord() *record {
-	now := time.Now()
+func newRecord(clock *clock.Clock) *record {
+	now := clock.Now()
 	return &record{
+		clock: clock,
 		began: now.Add(-time.Duration(now.Nanosecond() % int(time.Millisecond))), tasks: map[string]int{},
 		sent: map[string]*call{}, round: newRound(), feed: newFeed(),
 		topics: map[string]bool{}, callers: map[caller]bool{},
@@ -89,7 +92,7 @@ func newRecord() *record {
 }
 
 // now is the time since the run began.
-func (r *record) now() time.Duration { return time.Since(r.began) }
+func (r *record) now() time.Duration { return r.clock.Now().Sub(r.began) }
 
 // emit is like add, but takes the lock.
 func (r *record) emit(kind journal.Kind, process int, data journal.Data) {

@@ -50,7 +50,7 @@ func (r *run) listen() (address string, err error) {
 		return "", err
 	}
 	server := &http.Server{Handler: r}
-	r.tasks.Go(func() { _ = server.Serve(listener) }) // it ends with Close
+	r.tasks.Go(func() { _ = server.Serve(r.clock.Watch(listener)) }) // it ends with Close
 	r.tasks.Go(func() {
 		<-r.context.Done()
 		_ = server.Close()

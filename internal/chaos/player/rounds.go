@@ -50,6 +50,8 @@ type Round struct {
 	// others waiting, if it has.
 	TriedFairness bool
 	Starved       string
+	// IsFirst says that no other trial has run on its bench.
+	IsFirst bool
 	// Trace has the steps of a trial.
 	Trace Trace
 	// Absent says why the queue has no window for the trial's fault.
@@ -176,6 +178,9 @@ func (r *run) workers() []*process { return r.processes[:len(r.processes)-1] }
 // startTime is how long workers may take to subscribe; some are compiled first.
 const startTime = 2 * time.Minute
 
+// readyTime is how long they may take to poll several times.
+func (r *run) readyTime() time.Duration { return startTime + 6*r.sweepTime() }
+
 // startProcesses starts the workers, and the publisher once they are ready to receive faults.
 func (r *run) startProcesses() error {
 	if err := r.startWorkers(); err != nil {
@@ -201,7 +206,7 @@ func (r *run) startWorkers() error {
 // awaitWorkers waits until all workers run and have subscribed.
 func (r *run) awaitWorkers() error {
 	var unready *process
-	_, err := r.wait(startTime, func() bool {
+	_, err := r.wait(r.readyTime(), func() bool {
 		r.noticeForeignPolls()
 		unready = r.unreadyWorker(true)
 		return unready == nil
@@ -210,7 +215,7 @@ func (r *run) awaitWorkers() error {
 		return cmp.Or(err, r.refuseForeign())
 	}
 	return fmt.Errorf("%w: %s did not subscribe or poll within %v; check that it uses the connection string that it is given%s",
-		ErrWorker, unready.name, startTime, unready.stderr.quoted(r.options.URI))
+		ErrWorker, unready.name, r.readyTime(), unready.stderr.quoted(r.options.URI))
 }
 
 // awaitLoad waits for the first event. The publisher may start slowly, or exit without publishing.

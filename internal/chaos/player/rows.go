@@ -99,7 +99,7 @@ func (l *Life) ForeignRows(workers int) []Trial {
 	if !l.Watches {
 		dropped.Absent = "the workers open no change stream"
 	}
-	return l.withReasons([]Trial{
+	all := []Trial{
 		{Name: CrashBeforeHandler, faults: []faults.Fault{crashAt(faults.After, l.Claim)}},
 		{Name: CrashDuringHandler, experiment: experiment{atStart: killsHolder, races: true}},
 		afterEffect,
@@ -112,7 +112,19 @@ func (l *Life) ForeignRows(workers int) []Trial {
 		{Name: HandlerError, experiment: experiment{atStart: failsStep, races: true}},
 		{Name: ErrorEveryTime, experiment: experiment{atStart: failsStep, everyTime: true}},
 		databaseError,
-	})
+	}
+	for i, row := range all {
+		needsClaim := row.Name == CrashBeforeHandler || row.experiment.atStart != 0
+		if l.Claim == "" && (needsClaim || (row.Name == CrashAfterSideEffect && l.LastEffect == "")) {
+			all[i].Absent = "the workers claim no job"
+		}
+	}
+	return l.withReasons(all)
+}
+
+// StoppedAttempt returns a control run, in which a worker dies at its handler's first effect.
+func StoppedAttempt(isComplete func(Data) bool) Trial {
+	return Trial{Name: "a stopped attempt", IsComplete: isComplete, skipsProbe: true, experiment: experiment{atStart: killsHolder}}
 }
 
 // UnseenHandler says why no experiment can reach a handler.

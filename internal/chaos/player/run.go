@@ -18,6 +18,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -28,6 +29,9 @@ import (
 type Options struct {
 	// URI is the connection string of the replica set.
 	URI string
+	// Server, if set, starts a server for this run alone, in place of URI. It must follow the clock,
+	// which then skips idle time.
+	Server func(context.Context, *clock.Clock) (uri string, stop func() error, err error)
 	// Database names the database, which must have no documents. Default: a new one,
 	// dropped afterwards.
 	Database string
@@ -56,6 +60,8 @@ type run struct {
 	options      Options
 	workload     scenarios.Workload
 	context      context.Context // cancelled when the run ends
+	clock        *clock.Clock
+	stopServer   func() error // see Options.Server
 	database     *database
 	record       *record
 	provider     *provider.Provider   // nil without a service
@@ -88,12 +94,24 @@ func start(ctx context.Context, options Options, workload scenarios.Workload) (r
 	if runtime.GOOS == "windows" {
 		return nil, errors.New("chaos: pausing processes needs Linux or macOS")
 	}
-	r = &run{options: options, workload: workload, context: ctx, errs: make(chan error, 1)}
+	r = &run{options: options, workload: workload, context: ctx, clock: &clock.Clock{}, errs: make(chan error, 1)}
+	stopServer := func() error { return nil }
+	if options.Server != nil {
+		if r.options.URI, stopServer, err = options.Server(ctx, r.clock); err != nil {
+			return nil, err
+		}
+	}
+	r.stopServer = stopServer
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, stopServer())
+		}
+	}()
 	name := options.Database
 	if name == "" {
 		name = temporaryPrefix + bson.NewObjectID().Hex() // Atlas's smallest clusters allow 38 bytes
 	}
-	if r.database, err = connect(ctx, options.URI, name); err != nil {
+	if r.database, err = connect(ctx, r.options.URI, name); err != nil {
 		return nil, err
 	}
 	client := r.database.Client()
@@ -117,11 +135,11 @@ func start(ctx context.Context, options Options, workload scenarios.Workload) (r
 		return nil, err
 	}
 	if options.Service != nil {
-		if r.provider, err = provider.New(&options.Service.Routes); err != nil {
+		if r.provider, err = provider.New(&options.Service.Routes, r.clock); err != nil {
 			return nil, err
 		}
 	}
-	r.record = newRecord()
+	r.record = newRecord(r.clock)
 	r.record.profile = cmp.Or(options.Profile, r.record.profile)
 	r.record.database = name
 	r.tasks.Go(func() { r.fail(r.follow(stream)) })
@@ -216,21 +234,21 @@ func (r *run) settle(timeout time.Duration, published func() bool) (settled bool
 	}
 	backlog := r.record.countUnsettled()
 	hasShrunk := func() bool { return r.options.Service != nil && r.record.countUnsettled() < backlog }
-	for deadline := time.Now().Add(timeout); ; {
-		inTime, err := r.wait(time.Until(deadline), func() bool { return r.failovers.Load() > 0 || hasShrunk() || isSettled() })
+	for deadline := r.clock.Now().Add(timeout); ; {
+		inTime, err := r.wait(-r.since(deadline), func() bool { return r.failovers.Load() > 0 || hasShrunk() || isSettled() })
 		if err != nil {
 			return false, err
 		}
 		if hasShrunk() {
 			backlog = min(backlog-1, r.record.countUnsettled())
-			deadline = time.Now().Add(timeout)
+			deadline = r.clock.Now().Add(timeout)
 			continue
 		}
 		if r.failovers.Load() > 0 {
 			if err := r.awaitFailovers(); err != nil {
 				return false, err
 			}
-			deadline = time.Now().Add(timeout)
+			deadline = r.clock.Now().Add(timeout)
 			continue
 		}
 		// The change stream lags: it may not have shown the last event, or the last completion.
@@ -258,29 +276,6 @@ func (r *run) catchUp() error {
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	}
-}
-
-// wait polls the condition, and reports whether it held before the timeout.
-func (r *run) wait(timeout time.Duration, condition func() bool) (inTime bool, err error) {
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	ticker := time.NewTicker(pollInterval) // the end of a fault is not signalled
-	defer ticker.Stop()
-	for {
-		if condition() {
-			return true, nil
-		}
-		select {
-		case <-r.record.changed:
-		case <-ticker.C:
-		case <-timer.C:
-			return false, nil
-		case err := <-r.errs:
-			return false, err
-		case <-r.context.Done():
-			return false, context.Cause(r.context)
-		}
 	}
 }
 
@@ -333,10 +328,11 @@ func (r *run) close() (reason string) {
 	for _, p := range r.processes {
 		p.terminate(true)
 	}
-	deadline := time.Now().Add(closeLimit + time.Second)
+	deadline := r.clock.Now().Add(closeLimit + time.Second)
+	r.record.noteStep()
 	for _, p := range r.processes {
-		for p.alive(0) != nil && time.Now().Before(deadline) {
-			sleep(r.context, pollInterval)
+		for p.alive(0) != nil && r.clock.Now().Before(deadline) {
+			sleep(r.context, r.skipToward(deadline))
 		}
 		if l := p.alive(0); l != nil {
 			reason = sim.EndedCloseLimit
@@ -357,12 +353,12 @@ func (r *run) release(cancel context.CancelFunc) (err error) {
 	r.tasks.Wait()
 	ctx, stop := context.WithTimeout(context.WithoutCancel(r.context), databaseTimeout)
 	defer stop()
-	if r.options.Database == "" {
+	if r.options.Database == "" && r.options.Server == nil {
 		if err = r.database.drop(ctx); err != nil {
 			err = fmt.Errorf("could not drop the database %s: %w", r.database.Name(), err)
 		}
 	}
-	err = errors.Join(err, r.database.Client().Disconnect(ctx))
+	err = errors.Join(err, r.database.Client().Disconnect(ctx), r.stopServer())
 	if r.provider != nil {
 		err = errors.Join(err, r.provider.Close())
 	}

@@ -7,11 +7,13 @@ import (
 	"os/exec"
 	"strings"
 	"syscall"
+
+	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
 )
 
 // Serve starts a MongoDB server as a child process. Like "simrun serve", the command must print a
 // connection string on its first line and exit when its standard input closes. end stops it.
-func Serve(command ...string) (uri string, end func() error, err error) {
+func Serve(launch localmongo.Launcher, command ...string) (uri string, end func() error, err error) {
 	server := exec.Command(command[0], command[1:]...)
 	var stderr tail
 	server.Stderr = &stderr
@@ -23,7 +25,7 @@ func Serve(command ...string) (uri string, end func() error, err error) {
 		return "", nil, err
 	}
 	setProcessGroup(server)
-	if err := server.Start(); err != nil {
+	if err := launch.Start(server, server.Start); err != nil {
 		return "", nil, fmt.Errorf("%w: %w", ErrDatabase, err)
 	}
 	line, err := bufio.NewReader(out).ReadString('\n')

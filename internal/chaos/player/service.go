@@ -47,6 +47,8 @@ type Service struct {
 	URIVariable string
 	// Concurrency is how many handlers of a topic a worker may run at once. Zero means unknown.
 	Concurrency int
+	// Unguarded accepts that its direct connections may reach real servers.
+	Unguarded bool
 }
 
 // EventsVariable is the environment variable that tells a Publisher how many events to publish to

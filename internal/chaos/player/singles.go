@@ -115,6 +115,20 @@ func SingleFaults(scenes []Trial, rounds []*Round) (trials []Trial) {
 	return trials
 }
 
+// CrashesInBatch returns a crash after each write and call of a round, with several events. A worker
+// that takes them together may end one that it has not handled.
+func CrashesInBatch(plain *Round) (trials []Trial) {
+	for _, v := range plain.visits {
+		if atChange(v) && v.command {
+			trials = append(trials, Trial{
+				Name: fmt.Sprintf("crash after %s, with three events", v.point), Events: 3,
+				faults: []faults.Fault{crashAt(faults.After, v.point)},
+			})
+		}
+	}
+	return trials
+}
+
 func (s singleFault) faultAt(point string, lease time.Duration) faults.Fault {
 	span := time.Duration(s.halfLeases) * lease / 2
 	if s.kind == faults.Crash {

@@ -55,6 +55,9 @@ type Step struct {
 	IsStale bool
 	// IsRejected says that the server of a call has answered with a status of 400 or more.
 	IsRejected bool
+
+	deletes   bool
+	isRoutine bool // idle workers make that call too
 }
 
 // IsBy reports whether both steps are of one operating-system process.
@@ -125,6 +128,9 @@ func (l *incarnation) trace(step Step) {
 		}
 	}
 	step.At = r.now()
+	if step.Kind != Output && !step.isRoutine && (step.Kind != Command || step.Changes) {
+		r.steppedAt = step.At
+	}
 	step.Process = l.name
 	step.Incarnation = l.number
 	r.trace = append(r.trace, step)
@@ -143,10 +149,14 @@ func (r *record) commandStep(point string, body bson.D) *Step {
 	command := commandOf(body)
 	step := &Step{
 		Kind: Command, Name: point, Collection: state.Safe(r.collectionOf(body)), Creates: command.Kind == store.Insert,
-		Writes: slices.Contains(writeCommands, body[0].Key) || point == commitCommand || outputStage(body) != nil,
+		Writes:  slices.Contains(writeCommands, body[0].Key) || point == commitCommand || outputStage(body) != nil,
+		deletes: command.Kind == store.Delete || document.Get(body, "remove") == true,
 	}
 	if _, isOperator := document.Get(command.Filter, "_id").(bson.D); !isOperator && document.Has(command.Filter, "_id") {
 		step.ID = fmt.Sprint(document.Get(command.Filter, "_id"))
+	}
+	if inserted, _ := document.Get(body, "documents").(bson.A); step.Creates && len(inserted) == 1 && document.Has(command.Documents[0], "_id") {
+		step.ID = fmt.Sprint(document.Get(command.Documents[0], "_id"))
 	}
 	does := traitsOf(command)
 	for trait := range does {

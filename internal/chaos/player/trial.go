@@ -26,7 +26,7 @@ type Trial struct {
 	// foreign queue needs it.
 	IsComplete func(Data) bool
 	// OnTakeover, if set, gets the time from the fault until another worker has the job. The trial
-	// waits a minute for that.
+	// waits for that as long as TakeoverLimit says.
 	OnTakeover func(time.Duration)
 	// Patient makes a job that fails every time wait as long as any other for its next attempt.
 	Patient bool
@@ -78,6 +78,7 @@ type Bench struct {
 
 	run    *run
 	cancel context.CancelFunc
+	isUsed bool // a trial has run
 }
 
 // OpenBench starts the workers of options.Service. queue is that of an earlier bench, or nil.
@@ -93,8 +94,6 @@ func OpenBench(ctx context.Context, options Options, workers int, queue *Queue) 
 		r.record.setQueue(queue)
 	}
 	r.trial.Store(&Trial{})
-	r.expiring.byCollection = map[string]documents{}
-	r.tasks.Go(r.watchExpiring)
 	r.addProcesses(workers)
 	if err := b.warmUp(); err != nil {
 		return nil, errors.Join(err, r.release(cancel))
@@ -122,7 +121,9 @@ func (b *Bench) warmUp() (err error) {
 		}
 		if r.record.isForeign() { // some show that only at their first claim
 			b.WarmUp = nil
-			sleep(r.context, minQuiet)
+			if err := r.pause(minQuiet); err != nil {
+				return err
+			}
 			r.forgetPolls()
 		}
 	}
@@ -142,6 +143,15 @@ func (b *Bench) Queue() *Queue {
 	defer b.run.record.mu.Unlock()
 	return b.run.record.queue
 }
+
+// Skips reports whether the bench skips idle time.
+func (b *Bench) Skips() bool {
+	_, limit := b.run.record.pace()
+	return b.run.skips() && limit > 0
+}
+
+// Distrusted lists the hosts whose TLS connections the workers have closed without a request.
+func (b *Bench) Distrusted() []string { return b.run.provider.Distrusted() }
 
 // Close stops the workers, and drops a database that the user has not named.
 func (b *Bench) Close() error {
@@ -202,6 +212,8 @@ func (b *Bench) Try(trial Trial) (*Round, error) {
 	round.Settled = round.Settled && (settled || !round.Foreign)
 	round.Lasted = time.Since(began)
 	round.Unreached = unreached
+	round.IsFirst = !b.isUsed
+	b.isUsed = true
 	r.describe(&trial, round)
 	round.Data, err = r.listData()
 	if err == nil && round.victim != nil && (round.Foreign || trial.experiment.refusesPolls) {
@@ -250,7 +262,8 @@ func (r *run) describe(trial *Trial, round *Round) {
 // this one has stopped polling.
 func (b *Bench) probe(trial *Trial, round *Round) error {
 	hasPendingWork := round.Foreign && trial.IsComplete != nil && !trial.IsComplete(round.Data)
-	if !round.Settled || hasPendingWork || trial.skipsProbe || trial.Events > 1 || !trial.IsComparable() {
+	showsNoClaim := round.Foreign && b.run.life().Claim == ""
+	if !round.Settled || hasPendingWork || showsNoClaim || trial.skipsProbe || trial.Events > 1 || !trial.IsComparable() {
 		return nil
 	}
 	offered := b.run.record.now()
@@ -288,7 +301,7 @@ func (r *record) whyUnfitFor(trial *Trial) string {
 // loadUntilFault repeats the load of a trial until its fault has been injected, or its patience
 // has run out. It reports false if the events did not settle in time.
 func (r *run) loadUntilFault(trial *Trial) (settled bool, err error) {
-	deadline := time.Now().Add(trial.Patience)
+	deadline := r.clock.Now().Add(trial.Patience)
 	if r.options.Service.Load != "" {
 		defer r.clearFaults()
 		r.stage.Store(r.newStage(trial))
@@ -304,7 +317,7 @@ func (r *run) loadUntilFault(trial *Trial) (settled bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if settled && len(trial.faults) > 0 && !r.record.hasInjected() && time.Now().Before(deadline) {
+		if settled && len(trial.faults) > 0 && !r.record.hasInjected() && r.clock.Now().Before(deadline) {
 			continue
 		}
 		r.clearFaults()
@@ -329,6 +342,7 @@ func (r *run) load(trial *Trial) (settled bool, err error) {
 			return false, err
 		}
 	}
+	r.record.noteStep()
 	began, wasForeign := r.record.now(), r.record.isForeign()
 	publish := func() error {
 		r.restart(r.source())
@@ -347,7 +361,9 @@ func (r *run) load(trial *Trial) (settled bool, err error) {
 		return false, err
 	}
 	if s.onlyFor != nil {
-		r.hold(s, r.patience(), func(p progress) bool { return p.tookJob })
+		if _, err := r.wait(r.patience(), func() bool { return s.current().tookJob }); err != nil {
+			return false, err
+		}
 		s.update(func() { s.isOver = true })
 	}
 	if trial.OnTakeover != nil {

@@ -11,11 +11,16 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/binary"
 	"encoding/pem"
+	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -43,7 +48,7 @@ func newAuthority() (*authority, error) {
 func certificateFor(name string) *x509.Certificate {
 	return &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, BasicConstraintsValid: true,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(0, 0, 30),
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
 	}
 }
 
@@ -69,7 +74,10 @@ func (a *authority) issue(host string) (*tls.Certificate, error) {
 var trustVariables = []struct {
 	name     string
 	replaces bool
-}{{"NODE_EXTRA_CA_CERTS", false}, {"SSL_CERT_FILE", true}, {"REQUESTS_CA_BUNDLE", true}, {"CURL_CA_BUNDLE", true}}
+}{
+	{"NODE_EXTRA_CA_CERTS", false}, {"SSL_CERT_FILE", true}, {"REQUESTS_CA_BUNDLE", true}, {"CURL_CA_BUNDLE", true},
+	{"AWS_CA_BUNDLE", true}, {"GRPC_DEFAULT_SSL_ROOTS_FILE_PATH", true},
+}
 
 // systemBundles has the files of Debian, Red Hat, and Alpine or macOS.
 var systemBundles = []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"}
@@ -96,5 +104,28 @@ func (a *authority) trust(folder string) (environment []string, err error) {
 		}
 		environment = append(environment, variable.name+"="+file)
 	}
-	return environment, nil
+	bundle, store := filepath.Join(folder, "SSL_CERT_FILE.pem"), filepath.Join(folder, "java.jks")
+	certificates, err := os.ReadFile(bundle)
+	// An empty entry in PHP's list stands for its own folder.
+	environment = append(environment, "PHP_INI_SCAN_DIR="+os.Getenv("PHP_INI_SCAN_DIR")+":"+folder,
+		"JAVA_TOOL_OPTIONS="+strings.TrimSpace(fmt.Sprintf(`%s -Djavax.net.ssl.trustStore="%s"`, os.Getenv("JAVA_TOOL_OPTIONS"), store)))
+	return environment, errors.Join(err, os.WriteFile(store, javaTrustStore(certificates), 0o644),
+		os.WriteFile(filepath.Join(folder, "fencepost.ini"), fmt.Appendf(nil, "curl.cainfo=%q\nopenssl.cafile=%[1]q\n", bundle), 0o644))
+}
+
+// javaTrustStore converts PEM to a JKS file. It lacks the final digest, which Java checks only if it
+// is given a password.
+func javaTrustStore(certificates []byte) []byte {
+	const magic, version, trustedCertificate = 0xfeedfeed, 2, 2
+	order := binary.BigEndian
+	text := func(s string) []byte { return append(order.AppendUint16(nil, uint16(len(s))), s...) }
+	var entries []byte
+	count := 0
+	for block, rest := pem.Decode(certificates); block != nil; block, rest = pem.Decode(rest) {
+		count++
+		createdAt := make([]byte, 8)
+		entries = append(entries, slices.Concat(order.AppendUint32(nil, trustedCertificate), text(strconv.Itoa(count)), createdAt,
+			text("X.509"), order.AppendUint32(nil, uint32(len(block.Bytes))), block.Bytes)...)
+	}
+	return append(order.AppendUint32(order.AppendUint32(order.AppendUint32(nil, magic), version), uint32(count)), entries...)
 }

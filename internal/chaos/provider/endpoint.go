@@ -1,26 +1,21 @@
 package provider
 
-// How a process reaches the provider: through a proxy, or at the URL in a variable.
+// How a process reaches the provider: through a proxy, at the URL in a variable, or by a direct
+// connection that is redirected.
 
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"errors"
-	"fmt"
 	"io"
 	"log"
-	"maps"
 	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
-
-	"github.com/fencepost-sim/fencepost/internal/core/state"
-	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	"sync"
 )
 
 // Caller decides about the calls of one process.
@@ -30,8 +25,11 @@ type Caller struct {
 	Serve func(ctx context.Context, call *Call) (answers bool)
 	// Unreadable gets the reason why a call could not be recorded.
 	Unreadable func(error)
-	// Exempt is the host and port of the harness's own server, whose calls only pass through.
-	Exempt string
+	// Local returns where a connection to a port of this machine goes, if the server there is the
+	// harness's or the service's own. Such calls only pass through.
+	Local func(port uint16) (actual uint16, isOwn bool)
+	// IsWorker says that the verdict does not cover what the process sends to an allowed host.
+	IsWorker bool
 }
 
 // Endpoint has the servers of one process.
@@ -43,17 +41,20 @@ type Endpoint struct {
 	caller   Caller
 	ctx      context.Context
 	cancel   context.CancelFunc
-	ports    []uint16
+
+	mu         sync.Mutex
+	ports      []uint16
+	redirected map[netip.AddrPort]netip.AddrPort
 }
 
-// silent drops what net/http logs about connections that faults have cut.
+// silent drops what the servers log about connections that faults have cut.
 var silent = log.New(io.Discard, "", 0)
 
 // Open starts the servers of a process. They end with Close, or with the context.
 func (p *Provider) Open(ctx context.Context, caller Caller) (*Endpoint, error) {
-	e := &Endpoint{provider: p, caller: caller, Environment: slices.Clone(p.trust)}
+	e := &Endpoint{provider: p, caller: caller, Environment: slices.Clone(p.trust), redirected: map[netip.AddrPort]netip.AddrPort{}}
 	e.ctx, e.cancel = context.WithCancel(ctx)
-	proxy, err := e.listen(e.serveProxy)
+	proxy, err := e.serveHTTP(e.serveProxy)
 	if err != nil {
 		e.Close()
 		return nil, err
@@ -63,9 +64,7 @@ func (p *Provider) Open(ctx context.Context, caller Caller) (*Endpoint, error) {
 	}
 	e.Environment = append(e.Environment, "NO_PROXY=", "no_proxy=", "NODE_USE_ENV_PROXY=1")
 	for _, variable := range p.routes.variables {
-		address, err := e.listen(func(w http.ResponseWriter, request *http.Request) {
-			e.serveCall(w, request, variable, nil)
-		})
+		address, err := e.serveHTTP(func(w http.ResponseWriter, request *http.Request) { e.serveCall(w, request, variable, nil) })
 		if err != nil {
 			e.Close()
 			return nil, err
@@ -78,145 +77,132 @@ func (p *Provider) Open(ctx context.Context, caller Caller) (*Endpoint, error) {
 // Close stops the servers, and closes their connections.
 func (e *Endpoint) Close() { e.cancel() }
 
-// Listens reports whether an address is one of the endpoint's.
-func (e *Endpoint) Listens(at netip.AddrPort) bool {
-	return at.Addr().IsLoopback() && slices.Contains(e.ports, at.Port())
+// Passes returns where a connection goes that is not recorded, since it is for a server of the
+// harness or of the service, or for an allowed host. Otherwise it returns "".
+func (e *Endpoint) Passes(host, port string) (address string) {
+	number, _ := strconv.ParseUint(port, 10, 16) // no server has the port 0
+	if isLocal(host) {
+		e.mu.Lock()
+		isEndpoint := slices.Contains(e.ports, uint16(number))
+		e.mu.Unlock()
+		if isEndpoint {
+			return net.JoinHostPort(host, port)
+		}
+		if actual, isOwn := e.caller.Local(uint16(number)); isOwn {
+			return net.JoinHostPort(host, strconv.Itoa(int(actual)))
+		}
+	}
+	if e.provider.routes.allows(e.ctx, host, port, e.caller.IsWorker) {
+		return net.JoinHostPort(host, port)
+	}
+	return ""
 }
 
-func (e *Endpoint) listen(handler http.HandlerFunc) (address string, err error) {
+// Redirect returns an address at which the endpoint stands in for a server.
+func (e *Endpoint) Redirect(to netip.AddrPort) (netip.AddrPort, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if at, ok := e.redirected[to]; ok {
+		return at, nil
+	}
+	listener, at, err := e.listen()
+	if err != nil {
+		return at, err
+	}
+	e.redirected[to] = at
+	host, port := e.provider.NameOf(to.Addr()), strconv.Itoa(int(to.Port()))
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			go e.serveConnection(conn, host, port)
+		}
+	}()
+	return at, nil
+}
+
+// listen needs the lock.
+func (e *Endpoint) listen() (net.Listener, netip.AddrPort, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, netip.AddrPort{}, err
+	}
+	at := netip.MustParseAddrPort(listener.Addr().String())
+	e.ports = append(e.ports, at.Port())
+	context.AfterFunc(e.ctx, func() { _ = listener.Close() })
+	return e.provider.clock.Watch(listener), at, nil
+}
+
+// newServer also takes HTTP/2 without TLS, which it sees after the provider has opened that.
+func newServer(handler http.HandlerFunc) *http.Server {
+	server := &http.Server{Handler: handler, ErrorLog: silent, Protocols: &http.Protocols{}}
+	server.Protocols.SetHTTP1(true)
+	server.Protocols.SetUnencryptedHTTP2(true)
+	return server
+}
+
+func (e *Endpoint) serveHTTP(handler http.HandlerFunc) (address string, err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	listener, at, err := e.listen()
 	if err != nil {
 		return "", err
 	}
-	e.ports = append(e.ports, listener.Addr().(*net.TCPAddr).AddrPort().Port())
-	server := &http.Server{Handler: handler, ErrorLog: silent}
+	server := newServer(handler)
 	context.AfterFunc(e.ctx, func() { _ = server.Close() })
 	go func() { _ = server.Serve(listener) }() // it ends with Close
-	return "http://" + listener.Addr().String(), nil
-}
-
-// passes reports whether the calls to a server are not recorded here. A client that uses the proxy
-// may send it those for the endpoint's other servers too.
-func (e *Endpoint) passes(to *url.URL) bool {
-	at, _ := netip.ParseAddrPort(to.Host) // a name is no address of the endpoint
-	port := to.Port()
-	if port == "" {
-		port = "80"
-	}
-	return to.Host == e.caller.Exempt || e.Listens(at) || e.provider.routes.allows(to.Hostname(), port)
+	return "http://" + at.String(), nil
 }
 
 func (e *Endpoint) serveProxy(w http.ResponseWriter, request *http.Request) {
 	origin := &url.URL{Scheme: cmp.Or(request.URL.Scheme, "http"), Host: request.URL.Host}
-	switch {
-	case origin.Host == "":
+	if origin.Host == "" {
 		http.Error(w, "this is a proxy, and needs an absolute URL", http.StatusBadRequest)
+		return
+	}
+	port := cmp.Or(origin.Port(), "80")
+	if origin.Port() == "" && origin.Scheme == "https" {
+		port = "443"
+	}
+	passedTo := e.Passes(origin.Hostname(), port)
+	switch {
 	case request.Method == http.MethodConnect:
-		e.serveTunnel(w, origin)
-	case e.passes(origin):
-		e.provider.forward(w, request, origin)
-	default:
+		e.serveTunnel(w, origin, passedTo)
+	case passedTo == "":
 		e.serveOrigin(w, request, origin)
+	case isLocal(origin.Hostname()):
+		passOn(w, request, &url.URL{Scheme: origin.Scheme, Host: passedTo})
+	default:
+		passOn(w, request, origin)
 	}
 }
 
 // serveOrigin serves a call that was meant for a server. One on this machine is the user's mock,
-// and gets it. Its port is no part of the name, since each worker may have its own.
+// and gets it. Of any other, an address may be all that is known, so the request names it.
 func (e *Endpoint) serveOrigin(w http.ResponseWriter, request *http.Request, origin *url.URL) {
 	if isLocal(origin.Hostname()) {
 		e.serveCall(w, request, localHost, origin)
 		return
 	}
-	e.serveCall(w, request, strings.ToLower(origin.Hostname()), nil)
+	named := url.URL{Host: cmp.Or(request.Host, origin.Host)}
+	e.serveCall(w, request, hostInName(named.Hostname()), nil)
 }
-
-// maxBody bounds the memory of one call.
-const maxBody = 32 << 20
-
-func (e *Endpoint) serveCall(w http.ResponseWriter, request *http.Request, host string, target *url.URL) {
-	redact.RememberCall(host + request.URL.RequestURI())
-	if mock := e.provider.routes.mocks[strings.ToLower(host)]; mock != nil {
-		mock.isCalled.Store(true)
-		target = mock.server
-	}
-	call := &Call{
-		Name:     request.Method + " " + host + state.General(request.URL.Path),
-		IsRead:   slices.Contains([]string{http.MethodGet, http.MethodHead, http.MethodOptions}, request.Method),
-		provider: e.provider, request: request, target: target,
-	}
-	var err error
-	call.body, err = io.ReadAll(http.MaxBytesReader(w, request.Body, maxBody))
-	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		e.caller.Unreadable(fmt.Errorf("%s has a body of more than %d MB", call.Name, maxBody>>20))
-	}
-	if request.Method == "PRI" || request.Header.Get("Upgrade") == "websocket" {
-		e.caller.Unreadable(fmt.Errorf("a connection to %s is HTTP/2 or a WebSocket, and only HTTP/1 is recorded", host))
-		panic(http.ErrAbortHandler)
-	}
-	if err != nil || !e.caller.Serve(request.Context(), call) {
-		panic(http.ErrAbortHandler) // hangs up
-	}
-	maps.Copy(w.Header(), call.answer.Header())
-	w.WriteHeader(call.answer.Code)
-	_, _ = w.Write(call.answer.Body.Bytes()) // the caller may have gone
-}
-
-// tlsHandshake is the first byte of a TLS connection.
-const tlsHandshake = 0x16
 
 // serveTunnel answers CONNECT. Node's fetch sends plain HTTP through a tunnel too.
-func (e *Endpoint) serveTunnel(w http.ResponseWriter, origin *url.URL) {
+func (e *Endpoint) serveTunnel(w http.ResponseWriter, origin *url.URL, passedTo string) {
 	raw, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		return
 	}
 	defer raw.Close()
-	stop := context.AfterFunc(e.ctx, func() { _ = raw.Close() })
-	defer stop()
-	var client net.Conn = bufferedConn{raw, buffered.Reader}
+	defer context.AfterFunc(e.ctx, func() { _ = raw.Close() })()
+	client := &bufferedConn{Conn: raw, buffer: buffered.Reader}
 	if _, err := io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n"); err != nil {
 		return
 	}
-	if e.passes(origin) {
-		e.relay(client, origin.Host)
+	if passedTo == "" {
+		e.serveConnection(client, origin.Hostname(), origin.Port())
 		return
 	}
-	first, err := buffered.Peek(1)
-	if err != nil {
-		return
-	}
-	if first[0] == tlsHandshake {
-		origin.Scheme = "https"
-		secure := tls.Server(client, &tls.Config{
-			NextProtos: []string{"http/1.1"},
-			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-				return e.provider.authority.issue(origin.Hostname())
-			},
-		})
-		if err := secure.HandshakeContext(e.ctx); err != nil {
-			e.reportUnlessClosed(fmt.Errorf("TLS to %s has failed, as it does if the client has its own certificates or needs HTTP/2: %w", origin.Host, err))
-			return
-		}
-		client = secure
-	}
-	if !serveConnection(client, func(w http.ResponseWriter, request *http.Request) { e.serveOrigin(w, request, origin) }) {
-		e.reportUnlessClosed(fmt.Errorf("a connection to %s is not HTTP/1", origin.Host))
-	}
-}
-
-// reportUnlessClosed gives the endpoint time to close, since a killed process breaks off its
-// connections too.
-func (e *Endpoint) reportUnlessClosed(err error) {
-	select {
-	case <-e.ctx.Done():
-	case <-time.After(time.Second):
-		e.caller.Unreadable(err)
-	}
-}
-
-// relay copies a tunnel's bytes to and from its server.
-func (e *Endpoint) relay(client net.Conn, address string) {
-	server, err := (&net.Dialer{}).DialContext(e.ctx, "tcp", address)
+	server, err := (&net.Dialer{}).DialContext(e.ctx, "tcp", passedTo)
 	if err != nil {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -14,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
@@ -22,19 +25,31 @@ type process struct {
 	*http.Client
 	*Provider
 	variables  map[string]string
+	endpoint   *Endpoint
+	roots      *x509.CertPool
+	declines   *atomic.Bool
 	unreadable chan error
 }
 
 func newProcess(t *testing.T, routes *Routes) process {
 	t.Helper()
-	provider, err := New(routes)
+	provider, err := New(routes, &clock.Clock{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = provider.Close() })
-	p := process{Provider: provider, variables: map[string]string{}, unreadable: make(chan error, 1)}
+	p := process{Provider: provider, variables: map[string]string{}, declines: &atomic.Bool{}, unreadable: make(chan error, 9)}
 	endpoint, err := provider.Open(t.Context(), Caller{
-		Serve:      func(_ context.Context, call *Call) bool { return call.Perform().Status > 0 },
+		Serve: func(_ context.Context, call *Call) bool {
+			if p.declines.Load() {
+				call.Decline()
+			} else {
+				call.Perform()
+			}
+			return true
+		},
+		Local:      func(uint16) (uint16, bool) { return 0, false },
+		IsWorker:   true,
 		Unreadable: func(err error) { p.unreadable <- err },
 	})
 	if err != nil {
@@ -49,6 +64,8 @@ func newProcess(t *testing.T, routes *Routes) process {
 	if err != nil || !roots.AppendCertsFromPEM(trusted) {
 		t.Fatal("no certificate: ", err)
 	}
+	p.endpoint = endpoint
+	p.roots = roots
 	p.Client = &http.Client{Transport: &http.Transport{
 		Proxy:           func(*http.Request) (*url.URL, error) { return url.Parse(p.variables["HTTPS_PROXY"]) },
 		TLSClientConfig: &tls.Config{RootCAs: roots},
@@ -100,8 +117,8 @@ func TestCallsWithOneIdempotencyKeyCountOnce(t *testing.T) {
 	for range 2 {
 		p.post(t, "https://pay.example/plain", "{}")
 		p.post(t, "https://pay.example/header", "{}", "Idempotency-Key", "a")
-		p.post(t, "http://pay.example/named", "{}", "Request-Id", "a")
-		p.post(t, "https://pay.example/body", `{"idempotency_key": "a"}`)
+		p.post(t, "http://pay.example/named", "{}", "Request-Id", "c")
+		p.post(t, "https://pay.example/body", `{"idempotency_key": "d"}`)
 	}
 	p.post(t, "https://pay.example/header", "{}", "Idempotency-Key", "b")
 	p.wantEffects(t, "POST pay.example/plain", "POST pay.example/header", "POST pay.example/named", "POST pay.example/body",
@@ -109,6 +126,24 @@ func TestCallsWithOneIdempotencyKeyCountOnce(t *testing.T) {
 	p.Reset()
 	p.post(t, "https://pay.example/header", "{}", "Idempotency-Key", "a")
 	p.wantEffects(t, "POST pay.example/header")
+}
+
+func TestAMockGetsEachRepeatAndTheCallerItsFirstAnswer(t *testing.T) {
+	var served atomic.Int64
+	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, served.Add(1)) }))
+	defer mock.Close()
+	var routes Routes
+	must(t, routes.AddMock("pay.example="+mock.URL))
+	p := newProcess(t, &routes)
+	for _, c := range []struct{ body, want string }{{"a", "1"}, {"a", "1"}, {"b", "idempotency_error"}} {
+		if got := p.post(t, "https://pay.example/charges", c.body, "Idempotency-Key", "k"); !strings.Contains(got, c.want) {
+			t.Errorf("want %q, got %q", c.want, got)
+		}
+	}
+	p.wantEffects(t, "POST pay.example/charges")
+	if matches := p.Matches(); served.Load() != 3 || len(matches[outbound.SameKey]) != 1 || len(matches[outbound.ReusedKey]) != 1 {
+		t.Errorf("the mock got %d calls, and the matches are %v", served.Load(), matches)
+	}
 }
 
 func TestAMockAnswersAndAnAllowedHostIsNotRecorded(t *testing.T) {
@@ -141,6 +176,9 @@ func TestAMockAnswersAndAnAllowedHostIsNotRecorded(t *testing.T) {
 		t.Errorf("another host answers %q, after %d calls of the servers", got, served.Load())
 	}
 	p.wantEffects(t, "POST pay.example/charges", "POST MAIL_URL/send", "POST localhost/local", "POST other.example/orders/*")
+	if got := routes.Uncovered(); !slices.Equal(got, []string{allowed.Listener.Addr().String()}) {
+		t.Errorf("the uncovered hosts are %q", got)
+	}
 	if got := routes.UnusedMocks(); !slices.Equal(got, []string{"othre.example"}) {
 		t.Errorf("the unused mocks are %q", got)
 	}
@@ -170,7 +208,7 @@ func TestMalformedRoutesAreRefused(t *testing.T) {
 	var r Routes
 	for i, err := range []error{
 		r.AddVariable("A=b"), r.AddMock("pay.example"), r.AddMock("=http://a"), r.AddMock("a=ftp://b"), r.Allow(""),
-		r.Allow("http://a/b"), r.Allow("a:port"), r.AddKeyHeader("a b"),
+		r.Allow("http://a/b"), r.Allow("a:port"), r.AddKeyHeader("a b"), r.AddKeyField(""),
 	} {
 		if err == nil {
 			t.Errorf("route %d is accepted", i)

@@ -1,9 +1,10 @@
-// Package provider stands in for the outside services that a worker calls over HTTP. It records
-// each call, and answers it on this machine, unless the user's [Routes] say otherwise.
+// Package provider stands in for the outside services that a worker calls by HTTP, gRPC or SMTP. It
+// records each call, and answers it on this machine, unless the user's [Routes] say otherwise.
 //
 // Each process gets an [Endpoint] of its own, so the port tells who has called. An endpoint is an
-// HTTP proxy, which opens TLS with a certificate authority that exists only for the run, and a
-// plain server for each variable that the user has named.
+// HTTP proxy, a server for each variable that the user has named, and one for each address that the
+// process connects to directly. It opens TLS with a certificate authority that exists only for the
+// run.
 package provider
 
 import (
@@ -18,16 +19,15 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"time"
 )
 
 // Routes says how a worker's calls arrive, and who answers them. The zero value takes them through
 // the proxy variables, passes those for this machine on, and answers the others itself.
 type Routes struct {
-	variables  []string
-	mocks      map[string]*mock // by host or variable, in lower case
-	allowed    []address
-	keyHeaders []string
+	variables []string
+	mocks     map[string]*mock // by host or variable, in lower case
+	allowed   []*address
+	keyNames  []string
 }
 
 // mock is a server of the user's that answers the calls of a host or a variable.
@@ -38,7 +38,10 @@ type mock struct {
 }
 
 // address is a host, in which * matches anything, and a port that is empty for all.
-type address struct{ host, port string }
+type address struct {
+	host, port string
+	isUsed     atomic.Bool // by a worker
+}
 
 var (
 	variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
@@ -92,7 +95,7 @@ func (r *Routes) Allow(text string) error {
 	if !hostName.MatchString(host) || (port != "" && portErr != nil) {
 		return errors.New("must be a host, with or without a port, such as localhost:6379")
 	}
-	r.allowed = append(r.allowed, address{strings.ToLower(host), port})
+	r.allowed = append(r.allowed, &address{host: strings.ToLower(host), port: port})
 	return nil
 }
 
@@ -101,41 +104,71 @@ func (r *Routes) AddKeyHeader(name string) error {
 	if !headerName.MatchString(name) {
 		return errors.New("must be the name of a header, such as PayPal-Request-Id")
 	}
-	r.keyHeaders = append(r.keyHeaders, name)
+	r.keyNames = append(r.keyNames, name)
+	return nil
+}
+
+// AddKeyField names a further field of a body or a query that has an idempotency key.
+func (r *Routes) AddKeyField(name string) error {
+	if !headerName.MatchString(strings.ReplaceAll(name, ".", "")) {
+		return errors.New("must be the name of a field, such as request_id or data.requestId")
+	}
+	r.keyNames = append(r.keyNames, name)
 	return nil
 }
 
 // Allowed lists the hosts whose calls are not recorded.
 func (r *Routes) Allowed() (hosts []string) {
 	for _, a := range r.allowed {
-		hosts = append(hosts, strings.TrimSuffix(net.JoinHostPort(a.host, a.port), ":"))
+		hosts = append(hosts, a.String())
 	}
 	return hosts
 }
 
-func (r *Routes) allows(host, port string) bool {
-	return slices.ContainsFunc(r.allowed, func(a address) bool {
-		matches, _ := path.Match(a.host, strings.ToLower(host)) // Allow has checked the pattern
-		return (matches || (isLocal(a.host) && isLocal(host))) && (a.port == "" || a.port == port)
-	})
+// Uncovered lists the allowed hosts to which a worker has connected.
+func (r *Routes) Uncovered() (hosts []string) {
+	for _, a := range r.allowed {
+		if a.isUsed.Load() {
+			hosts = append(hosts, a.String())
+		}
+	}
+	return hosts
 }
 
-// AllowsDirect reports whether the user has excepted a connection that bypasses the proxy. Such a
-// connection shows only its IP address, so the allowed names are resolved.
-func (r *Routes) AllowsDirect(ctx context.Context, to netip.AddrPort) bool {
-	port := strconv.Itoa(int(to.Port()))
-	if r.allows(to.Addr().String(), port) {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	return slices.ContainsFunc(r.allowed, func(a address) bool {
-		if strings.Contains(a.host, "*") || (a.port != "" && a.port != port) {
-			return false
+func (a *address) String() string { return strings.TrimSuffix(net.JoinHostPort(a.host, a.port), ":") }
+
+func (a *address) hasHost(host string) bool {
+	matches, _ := path.Match(a.host, strings.ToLower(host)) // Allow has checked the pattern
+	return matches || (isLocal(a.host) && isLocal(host))
+}
+
+func (r *Routes) allowsHost(host string) bool {
+	return slices.ContainsFunc(r.allowed, func(a *address) bool { return a.hasHost(host) })
+}
+
+// allows reports whether the user has excepted a connection. If only its IP address is known, the
+// allowed names are resolved.
+func (r *Routes) allows(ctx context.Context, host, port string, isWorker bool) bool {
+	ip, _ := netip.ParseAddr(host) // a name is no address
+	for _, a := range r.allowed {
+		if a.port != "" && a.port != port {
+			continue
 		}
-		resolved, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", a.host) // an unknown name allows nothing
-		return slices.ContainsFunc(resolved, func(ip netip.Addr) bool { return ip.Unmap() == to.Addr() })
-	})
+		if a.hasHost(host) || (ip.IsValid() && !strings.Contains(a.host, "*") && slices.Contains(resolve(ctx, "ip", a.host), ip)) {
+			a.isUsed.CompareAndSwap(false, isWorker)
+			return true
+		}
+	}
+	return false
+}
+
+// hostInName returns a host as the name of a call has it. The port of a mock on this machine is no
+// part of that, since each worker may have its own.
+func hostInName(host string) string {
+	if isLocal(host) {
+		return localHost
+	}
+	return strings.ToLower(host)
 }
 
 // localHost stands for every name and address of this machine's loopback.

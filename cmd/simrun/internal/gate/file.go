@@ -116,7 +116,7 @@ func (r reader) skip(section string) step {
 }
 
 // repeatable has the flags whose key takes a list.
-var repeatable = []string{"worker", "publish", "queue", "known", "ignore", "url-env", "mock", "allow", "idempotency-header"}
+var repeatable = []string{"worker", "publish", "queue", "known", "ignore", "url-env", "mock", "allow", "idempotency-header", "idempotency-field"}
 
 // parseEntry passes the fields to a command as flags, and blames an error on the first field that
 // it mentions.
@@ -253,7 +253,7 @@ func (r reader) chaos(entries []value) []step {
 	for _, entry := range entries {
 		fields := entry.fields("scenario", "variant", "duration", "seed", "workers", "worker", "publish",
 			"load", "database", "uri-env", "mongodb", "concurrency", "known", "ignore",
-			"url-env", "mock", "allow", "idempotency-header", "step-down")
+			"url-env", "mock", "allow", "idempotency-header", "idempotency-field", "unguarded", "step-down")
 		runs = append(runs, parseEntry(entry, fields, r.parse.Chaos))
 	}
 	return []step{func(ctx context.Context) error { return r.runChaos(ctx, runs) }}
@@ -263,7 +263,7 @@ func (r reader) tables(entries []value) (steps []step) {
 	for i, entry := range entries {
 		fields := entry.fields("mongodb", "variant", "worker", "publish", "workers", "database", "uri-env",
 			"concurrency", "single-faults", "only", "publisher", "queue", "parallel", "known", "ignore",
-			"url-env", "mock", "allow", "idempotency-header")
+			"url-env", "mock", "allow", "idempotency-header", "idempotency-field", "unguarded", "real-time")
 		table := parseEntry(entry, fields, r.parse.Table)
 		steps = append(steps, func(ctx context.Context) error { return r.runTable(ctx, table, i+1) })
 	}

@@ -58,6 +58,11 @@ func (f Frame) Body() (bson.D, error) {
 // OneWay reports whether the sender expects no reply (moreToCome).
 func (f Frame) OneWay() bool { return f.flags()&flagMoreToCome != 0 }
 
+// AskForReply clears moreToCome. The message must have no checksum.
+func (f Frame) AskForReply() {
+	binary.LittleEndian.PutUint32(f[headerSize:], f.flags()&^flagMoreToCome)
+}
+
 // AskOnce clears exhaustAllowed, so that the server sends a single reply. It leaves a message with
 // a checksum unchanged.
 func (f Frame) AskOnce() {

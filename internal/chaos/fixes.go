@@ -1,0 +1,49 @@
+package chaos
+
+// The usual fix of each finding about a service.
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+const fencedEnd = "a fenced end: let each claim store a new token, and put that token into the filter of every later write to the job"
+
+// fixes has them by a check's key, or by its harm to the data.
+var fixes = map[string]string{
+	doubled: "an upsert by the job's ID, or one transaction for this write and the job's end",
+	lost:    "end the job only after this write, and let every attempt make it, or put both into one transaction",
+	undone:  "one transaction for the job's writes, or let every attempt repeat all of them",
+	changed: "derive the value from the job and not from the attempt, or use one transaction for this write and the job's end",
+
+	convergence:  "let a claim expire, and keep polling after an error",
+	fencing:      fencedEnd,
+	"I3":         fencedEnd,
+	nextAttempt:  "claim a job with one findOneAndUpdate, whose filter says that the job is free or that its lease has expired",
+	attemptLimit: "count an attempt in the claim, and check the limit there",
+}
+
+// fixOf takes the key of a check and its subject. It returns "" if no fix is known.
+func fixOf(key, subject string, round *player.Round) string {
+	matches := round.Data.Matches
+	switch {
+	case key == doubled && len(round.Faults) == 0 && round.Foreign:
+		return fixes[nextAttempt]
+	case state.HostOf(subject) == "":
+		return fixes[key]
+	case key == changed && slices.Contains(matches[outbound.ReusedKey], subject):
+		return "send the same request in every attempt, without a time or the attempt's number, and give each different call its own key"
+	case key == lost:
+		return "end the job only after the call has succeeded, and let every attempt make it"
+	case slices.Contains(matches[outbound.FreshKey], subject):
+		return "an idempotency key that stays the same across attempts, such as the job's ID. " +
+			"Each attempt has sent a new key, as an SDK does that draws its own"
+	case strings.HasPrefix(subject, state.AnyMail+" "):
+		return "SMTP has no idempotency key, so send through an API that has one, or record the mail before sending and accept a loss instead"
+	}
+	return "an idempotency key that stays the same across attempts, such as the job's ID"
+}

@@ -1,0 +1,179 @@
+package seccomp
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Available returns the reason why system calls cannot be answered here, or nil.
+func Available() error { return available() }
+
+// available tries the whole mechanism on a shell, since a container or an old kernel may lack any
+// part of it.
+var available = sync.OnceValue(func() error {
+	var hasMemory atomic.Bool
+	inspect := func(call *Call) Answer {
+		if memory, err := call.Memory(); err == nil {
+			hasMemory.Store(memory.Close() == nil)
+		}
+		return Continue
+	}
+	shell := exec.Command("sh", "-c", "cd /")
+	if _, err := Start(shell, []Rule{{Syscall: unix.SYS_CHDIR, Handle: inspect}}, shell.Start); err != nil {
+		return err
+	}
+	if shell.Wait() != nil || !hasMemory.Load() {
+		return errors.New("this kernel or container does not pass system calls on for inspection")
+	}
+	return nil
+})
+
+// Supervisor answers the calls of one child and its descendants, until all have exited. If this
+// process ends first, their calls fail, so nothing gets past.
+type Supervisor struct {
+	rules []Rule
+
+	mu       sync.Mutex
+	listener int // -1 once it is closed
+}
+
+// Start makes a command subject to the rules, and calls start, which must start it. After an error
+// the command does not run.
+func Start(command *exec.Cmd, rules []Rule, start func() error) (*Supervisor, error) {
+	filter, err := compile(rules)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer unix.Close(pair[0])
+	theirs := os.NewFile(uintptr(pair[1]), "launcher")
+	const firstExtraFile = 3
+	descriptor := strconv.Itoa(firstExtraFile + len(command.ExtraFiles))
+	command.ExtraFiles = append(command.ExtraFiles, theirs)
+	command.Args = append([]string{launcherName, descriptor, filter, command.Path}, command.Args...)
+	command.Path = "/proc/self/exe"
+	if err := errors.Join(start(), theirs.Close()); err != nil {
+		return nil, err
+	}
+	listener, err := receiveListener(pair[0])
+	if err != nil {
+		_, _ = command.Process.Wait() // the launcher exits
+		return nil, err
+	}
+	s := &Supervisor{rules: rules, listener: listener}
+	go s.serve(listener)
+	return s, nil
+}
+
+func receiveListener(socket int) (int, error) {
+	text, control := make([]byte, 512), make([]byte, unix.CmsgSpace(4))
+	n, controlSize, _, _, err := unix.Recvmsg(socket, text, control, unix.MSG_CMSG_CLOEXEC)
+	if err != nil {
+		return 0, err
+	}
+	messages, err := unix.ParseSocketControlMessage(control[:controlSize])
+	if err != nil || len(messages) == 0 {
+		return 0, fmt.Errorf("seccomp: %s", text[:n])
+	}
+	descriptors, err := unix.ParseUnixRights(&messages[0])
+	if err != nil {
+		return 0, err
+	}
+	return descriptors[0], nil
+}
+
+// State reports whether a call waits for its answer, and whether all processes have exited.
+func (s *Supervisor) State() (isPending, hasEnded bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.listener < 0 {
+		return false, true
+	}
+	// POLLIN is a call that has not been received, and POLLOUT one that has not been answered.
+	ready := []unix.PollFd{{Fd: int32(s.listener), Events: unix.POLLIN | unix.POLLOUT}}
+	_, err := unix.Poll(ready, 0)
+	return err != nil || ready[0].Revents != 0, false
+}
+
+// notification is struct seccomp_notif, and response is struct seccomp_notif_resp.
+type (
+	notification struct {
+		id         uint64
+		thread, _  uint32
+		syscall, _ uint32
+		_          uint64 // the instruction pointer
+		args       [6]uint64
+	}
+	response struct {
+		id    uint64
+		_     int64
+		errno int32
+		flags uint32
+	}
+)
+
+func (s *Supervisor) serve(listener int) {
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		_ = unix.Close(listener)
+		s.listener = -1
+	}()
+	// From Linux 6.6 on, this hands the CPU straight from a caller to the supervisor and back.
+	_ = unix.IoctlSetInt(listener, unix.SECCOMP_IOCTL_NOTIF_SET_FLAGS, unix.SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP)
+	for {
+		ready := []unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}}
+		_, err := unix.Poll(ready, -1)
+		// A signal may also interrupt the wait for the listener's lock, which shows as POLLERR.
+		if errors.Is(err, unix.EINTR) || ready[0].Revents == unix.POLLERR {
+			continue
+		}
+		if err != nil || ready[0].Revents&unix.POLLIN == 0 {
+			return
+		}
+		var n notification
+		if ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)) != nil {
+			continue // the caller has died, or got a signal
+		}
+		reply := response{id: n.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
+		if answer := s.answer(&Call{Thread: int(n.thread), Syscall: n.syscall, Args: n.args}); answer.isFinal {
+			reply = response{id: n.id, errno: -int32(answer.errno)}
+		}
+		if errors.Is(ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&reply)), unix.EINVAL) {
+			return // a kernel before 5.5
+		}
+	}
+}
+
+func (s *Supervisor) answer(call *Call) Answer {
+	for _, rule := range s.rules {
+		if rule.Syscall == call.Syscall && !slices.ContainsFunc(rule.When, func(c Condition) bool { return !c.holds(call) }) {
+			return rule.Handle(call)
+		}
+	}
+	return Continue
+}
+
+func ioctl(fd int, request uintptr, argument unsafe.Pointer) error {
+	for {
+		_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), request, uintptr(argument))
+		if errno == 0 {
+			return nil
+		}
+		if errno != unix.EINTR {
+			return errno
+		}
+	}
+}
