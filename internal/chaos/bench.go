@@ -282,8 +282,8 @@ func (s *service) try(trial player.Trial) (round *player.Round, checks []reports
 	if len(doubts) == 0 || round.IsFirst || slices.ContainsFunc(checks, isProven) {
 		return round, checks, nil
 	}
-	// A worker may have skipped the job because it remembers that of an earlier trial, which had the
-	// same ID. On a new bench, the loss is this trial's.
+	// A worker may have skipped the job because it remembers that of an earlier trial, which had
+	// the same ID. On a new bench, the loss is this trial's.
 	again, err := s.pool.tryAfresh(trial)
 	if err != nil {
 		return nil, nil, err

@@ -179,6 +179,9 @@ func TestRepeatsThatAStandardMakesHarmlessAreNoOutcome(t *testing.T) {
 				return err
 			}
 			answer.Body.Close()
+			if answer.StatusCode != http.StatusOK {
+				return fmt.Errorf("%s: %s", c.path, answer.Status)
+			}
 		}
 		return nil
 	}, "/pay"))

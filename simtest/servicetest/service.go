@@ -108,7 +108,8 @@ type Service struct {
 	// Hosts names outside HTTP services, such as "bank.example". Each answers with the status 200
 	// and an empty object, unless it has a handler in Replies. Calls that get a status below 400
 	// are part of the outcome. Of a read, it has only whether it was made: GET, HEAD, OPTIONS, a
-	// GraphQL query, or a request for a token by client credentials. Equal PUTs or DELETEs count once.
+	// GraphQL query, or a request for a token by client credentials. Equal PUTs or DELETEs count
+	// once.
 	Hosts   []string
 	Replies map[string]http.Handler
 	// IdempotencyKeys has the header or the field, such as "Idempotency-Key", by which a host

@@ -36,7 +36,8 @@ type wait struct {
 // timeoutFormat says how a system call takes its timeout.
 type timeoutFormat struct {
 	argument int
-	// unit is that of the argument itself, or with isPointer that of the fraction behind its seconds.
+	// unit is that of the argument itself, or with isPointer that of the fraction behind its
+	// seconds.
 	unit      time.Duration
 	isPointer bool
 	// countsDown says that the kernel restarts the call with the time that is left in that place.

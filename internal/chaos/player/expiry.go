@@ -1,8 +1,8 @@
 package player
 
 // A TTL index deletes a document some time after its date, and a trial with a fault lasts longer
-// than one without. So the data has such a document as it last was. That holds only where no process
-// has deleted anything, since a document that is gone may then be the process's doing.
+// than one without. So the data has such a document as it last was. That holds only where no
+// process has deleted anything, since a document that is gone may then be the process's doing.
 
 import (
 	"maps"

@@ -11,7 +11,7 @@ import (
 
 func TestAReplicaSetThatDoesNotRecoverIsNoViolation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &run{context: t.Context(), record: &record{}}
+		r := &run{clock: &clock.Clock{}, context: t.Context(), record: &record{}}
 		r.failovers.Add(1)
 		if _, err := r.settle(settleTime, func() bool { return true }); !errors.Is(err, ErrInconclusive) {
 			t.Errorf("got %v", err)
@@ -26,7 +26,7 @@ func TestAReplicaSetThatDoesNotRecoverIsNoViolation(t *testing.T) {
 
 func TestAServiceMayTakeLongWhileItsBacklogShrinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &run{context: t.Context(), record: newRecord(&clock.Clock{}), options: Options{Service: &Service{}}, errs: make(chan error, 1)}
+		r := &run{clock: &clock.Clock{}, context: t.Context(), record: newRecord(&clock.Clock{}), options: Options{Service: &Service{}}, errs: make(chan error, 1)}
 		r.record.groups = []group{{name: "billing", topic: "order"}}
 		r.record.events = []published{{id: "a", topic: "order"}, {id: "b", topic: "order"}, {id: "c", topic: "order"}}
 		errStillWaiting := errors.New("still waiting")

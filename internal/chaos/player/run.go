@@ -29,8 +29,8 @@ import (
 type Options struct {
 	// URI is the connection string of the replica set.
 	URI string
-	// Server, if set, starts a server for this run alone, in place of URI. It must follow the clock,
-	// which then skips idle time.
+	// Server, if set, starts a server for this run alone, in place of URI. It must follow the
+	// clock, which then skips idle time.
 	Server func(context.Context, *clock.Clock) (uri string, stop func() error, err error)
 	// Database names the database, which must have no documents. Default: a new one,
 	// dropped afterwards.

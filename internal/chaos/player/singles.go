@@ -115,8 +115,8 @@ func SingleFaults(scenes []Trial, rounds []*Round) (trials []Trial) {
 	return trials
 }
 
-// CrashesInBatch returns a crash after each write and call of a round, with several events. A worker
-// that takes them together may end one that it has not handled.
+// CrashesInBatch returns a crash after each write and call of a round, with several events. A
+// worker that takes them together may end one that it has not handled.
 func CrashesInBatch(plain *Round) (trials []Trial) {
 	for _, v := range plain.visits {
 		if atChange(v) && v.command {

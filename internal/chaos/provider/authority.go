@@ -113,8 +113,8 @@ func (a *authority) trust(folder string) (environment []string, err error) {
 		os.WriteFile(filepath.Join(folder, "fencepost.ini"), fmt.Appendf(nil, "curl.cainfo=%q\nopenssl.cafile=%[1]q\n", bundle), 0o644))
 }
 
-// javaTrustStore converts PEM to a JKS file. It lacks the final digest, which Java checks only if it
-// is given a password.
+// javaTrustStore converts PEM to a JKS file. It lacks the final digest, which Java checks only if
+// it is given a password.
 func javaTrustStore(certificates []byte) []byte {
 	const magic, version, trustedCertificate = 0xfeedfeed, 2, 2
 	order := binary.BigEndian

@@ -1,7 +1,7 @@
 package provider
 
-// Mail by SMTP. The provider accepts any sender, password and recipient. It passes no mail on, since
-// a server on this machine may be a real relay.
+// Mail by SMTP. The provider accepts any sender, password and recipient. It passes no mail on,
+// since a server on this machine may be a real relay.
 
 import (
 	"io"

@@ -27,7 +27,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/loopback"
 )
 
-// dial connects as the guard makes a process do: it asks the provider's resolver, and is redirected.
+// dial connects as the guard makes a process do: it asks the provider's resolver, and is
+// redirected.
 func (p process) dial(ctx context.Context, address string) (net.Conn, error) {
 	resolver := net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		return net.Dial("udp", p.ResolverAddress().String())

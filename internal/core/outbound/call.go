@@ -110,7 +110,8 @@ func (c *Call) addForm(text string) {
 	}
 }
 
-// addJSON names a nested field by its path, as in "data.requestId". The items of a list share theirs.
+// addJSON names a nested field by its path, as in "data.requestId". The items of a list share
+// theirs.
 func (c *Call) addJSON(path string, raw json.RawMessage) {
 	var object map[string]json.RawMessage
 	var list []json.RawMessage
