@@ -25,6 +25,7 @@ const commitCommand = "commitTransaction"
 func (r *record) named(l *incarnation, body bson.D) bson.D {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.hasLongPolls = r.hasLongPolls || body[0].Key == "getMore"
 	if isStep(body) {
 		l.namesSteps = true
 		return body

@@ -16,6 +16,8 @@ const (
 	minSkip = 25 * time.Millisecond
 	// maxSkip is below the timeouts of MongoDB's cursors and sessions.
 	maxSkip = 4 * time.Minute
+	// longPollSkip keeps the reply to a wait on a change stream within the timeout of its client.
+	longPollSkip = 2 * time.Second
 	// skipInterval is how often a wait tries to skip.
 	skipInterval = 500 * time.Microsecond
 	// startGrace is the real time in which a new process may wait for what the clock cannot see.
@@ -86,6 +88,9 @@ func (r *record) pace() (silence, limit time.Duration) {
 		limit = r.queue.maxSkip
 	case r.foreign == "" && len(r.prefixes) > 0:
 		limit = protocolSkip(r.lease)
+	}
+	if r.hasLongPolls {
+		limit = min(limit, longPollSkip)
 	}
 	return r.now() - r.steppedAt, limit
 }

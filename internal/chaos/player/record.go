@@ -32,6 +32,7 @@ type record struct {
 	callers          map[caller]bool  // that have called the handler's address
 	topics           map[string]bool  // of those calls
 	usesTransactions bool
+	hasLongPolls     bool // a process has waited on a cursor
 	profile          *Profile
 	// written has the collections that a process has written, and the calls. It is true for those
 	// of the publisher.
