@@ -14,10 +14,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protopath"
-	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
 func declaresMessage(t reflect.Type) bool {
@@ -132,7 +129,7 @@ type wireCodec struct{ dialect }
 func (wireCodec) EncodeValue(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) (err error) {
 	defer recoverMessage(v.Type(), &err)
 	message := messageOf(v)
-	if err := checkMessage(message); err != nil {
+	if err := checkMessage(message.ProtoReflect(), 1); err != nil {
 		return err
 	}
 	wire, err := proto.MarshalOptions{AllowPartial: true, Deterministic: true}.Marshal(message)
@@ -158,7 +155,7 @@ func (c wireCodec) DecodeValue(context bson.DecodeContext, r bson.ValueReader, v
 	if err := (proto.UnmarshalOptions{AllowPartial: true}).Unmarshal(wire, messageOf(v)); err != nil {
 		return err
 	}
-	if err := checkMessage(messageOf(v)); err != nil {
+	if err := checkMessage(messageOf(v).ProtoReflect(), 1); err != nil {
 		return err
 	}
 	return checkWidths(wire, messageOf(v).ProtoReflect().Descriptor())
@@ -194,22 +191,42 @@ func recoverMessage(t reflect.Type, err *error) {
 
 // checkMessage is checkDepth for a message, whose fields may be private. It also refuses a value of
 // another wire type than its field's, which protobuf keeps as unknown while the field reads zero.
-func checkMessage(message proto.Message) error {
-	return protorange.Options{Resolver: (*protoregistry.Types)(nil)}.Range(message.ProtoReflect(), func(at protopath.Values) error {
-		inner, ok := at.Index(-1).Value.Interface().(protoreflect.Message)
-		if !ok {
-			return nil
+func checkMessage(message protoreflect.Message, depth int) error {
+	if depth > maxDepth {
+		return errors.New("the protobuf message refers to itself, or is nested too deeply")
+	}
+	for unknown := message.GetUnknown(); len(unknown) > 0; {
+		number, _, length := protowire.ConsumeField(unknown)
+		if field := message.Descriptor().Fields().ByNumber(number); field != nil {
+			return fmt.Errorf("field %d of the protobuf message has another type than %s", number, field.FullName())
 		}
-		if at.Len() > maxDepth {
-			return errors.New("the protobuf message refers to itself, or is nested too deeply")
+		unknown = unknown[length:]
+	}
+	for _, inner := range messagesIn(message) {
+		if err := checkMessage(inner, depth+1); err != nil {
+			return err
 		}
-		for unknown := inner.GetUnknown(); len(unknown) > 0; {
-			number, _, length := protowire.ConsumeField(unknown)
-			if field := inner.Descriptor().Fields().ByNumber(number); field != nil {
-				return fmt.Errorf("field %d of the protobuf message has another type than %s", number, field.FullName())
+	}
+	return nil
+}
+
+// messagesIn returns the messages in the fields of one. Package protorange would do, but is newer
+// than the protobuf that a user may have pinned.
+func messagesIn(message protoreflect.Message) (all []protoreflect.Message) {
+	for field, value := range message.Range {
+		switch {
+		case field.IsMap() && field.MapValue().Message() != nil:
+			for _, entry := range value.Map().Range {
+				all = append(all, entry.Message())
 			}
-			unknown = unknown[length:]
+		case field.IsMap(), field.Message() == nil:
+		case field.IsList():
+			for i := range value.List().Len() {
+				all = append(all, value.List().Get(i).Message())
+			}
+		default:
+			all = append(all, value.Message())
 		}
-		return nil
-	}, nil)
+	}
+	return all
 }

@@ -94,7 +94,7 @@ var ofCombinations = []Mutant{
 			{Options: unordered, Do: scenarios.Work{FailFirst: 1}},
 		}},
 		Faults: []faults.Fault{crash(string(protocol.AttemptFail))},
-		Source: []Rewrite{{"resumed\n\tif found.partial {", `resumed; if false {`}},
+		Source: []Rewrite{{`case !wasRead:`, `case !wasRead || true:`}},
 	},
 	{
 		Name: "scan-starts-over", What: "each pass of reconciliation begins with the same waiting events", Caught: "I2",
@@ -103,7 +103,27 @@ var ofCombinations = []Mutant{
 			{Options: unordered, Events: 32, Together: 32, Delay: 5 * time.Minute, DelayAll: true},
 		}},
 		Faults: []faults.Fault{crash(string(protocol.DeliveryCreate))},
-		Source: []Rewrite{{`if m.round.after > m.round.until {`, `if true {`}},
+		Source: []Rewrite{
+			{`m.round.after = page[len(page)-1].EventID`, `m.round.after = ""`},
+			{`case checkedUntil(topic, checked) == 0:`, `case true:`}, // as after an upgrade
+		},
+	},
+	{
+		Name: "changes-skip-ties", What: "a page of changes leaves out those that share the date of its last", Caught: "I2",
+		Workload: scenarios.Workload{ReconcileBatch: 1, PublishAt: 10 * time.Second, Topics: []scenarios.TopicLoad{
+			{Options: unordered, Events: 32, Together: 32, Delay: 5 * time.Minute, DelayAll: true},
+		}},
+		Faults: []faults.Fault{crash(string(protocol.DeliveryCreate))},
+		Source: []Rewrite{{`append(changes, lifecycle.DecodeChanges(reply.Documents)...)`, `append(changes, lifecycle.DecodeChanges(reply.Documents)[:1]...)`}},
+	},
+	{
+		Name: "changes-omit-key-heads", What: "in a backlog, the end of a delivery does not lead to its key's next one", Caught: "I2",
+		Workload: scenarios.Workload{ReconcileBatch: 1, PublishAt: 10 * time.Second, Topics: []scenarios.TopicLoad{
+			{Name: "reminders", Options: unordered, Events: 48, Together: 48, Delay: 5 * time.Minute, DelayAll: true},
+			{Options: byKey, Events: 2, Together: 2, OrderingKeys: 1, Do: scenarios.Work{Time: 20 * time.Second}},
+		}},
+		Faults: []faults.Fault{crash(string(protocol.DeliverySucceed))},
+		Source: []Rewrite{{`m.headsOf(ctx, changed)`, `m.headsOf(ctx, nil)`}},
 	},
 	{
 		Name: "repair-sees-first-attempts", What: "reconciliation misses a failure after the third attempt", Caught: "I2",

@@ -58,7 +58,7 @@ var ofKeys = []Mutant{
 		Source: []Rewrite{
 			{`Promote(e.Context, lifecycle.Map(batch,`, `Promote(e.Context, lifecycle.Map(batch[:0],`},
 			{`m.Promote(ctx, []lifecycle.Delivery{delivery})`, `m.Promote(ctx, nil)`},
-			{`m.repairKeysOf(ctx, topic)`, `findings{}, error(nil)`},
+			{`if !isBehind[delivery.ID] {`, `if !isBehind[delivery.ID] && !delivery.Key.Ordered {`},
 		},
 	},
 	{

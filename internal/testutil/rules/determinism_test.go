@@ -67,11 +67,9 @@ var exceptions = map[string]string{
 	"engine/internal/attempt locked: use of sync.Lock":   "the same",
 	"engine/internal/attempt locked: use of sync.Unlock": "the same",
 
-	"engine/internal/payload isEmpty: use of sync.Map":            "reads the driver's registry; any order gives one result",
-	"engine/internal/payload isEmpty: use of sync.Range":          "the same",
-	"engine/internal/payload isEmpty: map range":                  "the same",
-	"engine/internal/payload kindCodec: use of sync/atomic.Value": "the same",
-	"engine/internal/payload kindCodec: use of sync/atomic.Load":  "the same",
+	"engine/internal/payload decodeByNames: map range":          "fills a set",
+	"engine/internal/payload decodeByNames: use of maps.Values": "only for a test of membership",
+	"properties driftOver: map range":                           "takes the maximum",
 
 	"internal/core/journal var: use of sync.Pool":                  "every pooled event is written before it is read",
 	"internal/core/journal memory: use of sync.Get":                "the same",

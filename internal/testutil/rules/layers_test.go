@@ -31,6 +31,7 @@ var layers = [][]string{
 	{"internal/backend"},
 	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/calltimeout", "internal/enginetest/samplecodec", "internal/enginetest/storetest"},
 	{"internal/tables", "internal/stress"},
+	{"internal/core/outbound"},
 	{"internal/core/runner", "internal/core/diagnose", "internal/core/watchdog"},
 	{"internal/core/timeline", "internal/core/finding", "internal/core/history", "internal/core/outcome", "internal/core/window", "internal/core/diskstate", "internal/core/shipped"},
 	{"internal/core/search"},
@@ -207,7 +208,8 @@ func TestTidyingNeedsOnlyPackagesThatOldVersionsHave(t *testing.T) {
 		"go.opentelemetry.io/otel/propagation", "go.opentelemetry.io/otel/trace",
 		"google.golang.org/genproto/googleapis/rpc/status", "google.golang.org/grpc/codes", "google.golang.org/grpc/status",
 		"google.golang.org/grpc", "google.golang.org/grpc/test/bufconn", "google.golang.org/protobuf/proto",
-		"google.golang.org/protobuf/reflect/protoreflect", // which proto imports
+		// These two are imported by proto.
+		"google.golang.org/protobuf/reflect/protoreflect", "google.golang.org/protobuf/encoding/protowire",
 	}
 	const name = `{{if and .Module .Module.Main}}{{.ImportPath}}{{end}}`
 	const imports = `{{if and .Module .Module.Main}}{{range .Imports}}{{$.ImportPath}} imports {{.}}{{"\n"}}{{end}}{{end}}`
