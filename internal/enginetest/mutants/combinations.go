@@ -85,7 +85,7 @@ var ofCombinations = []Mutant{
 		Name: "fast-path-omits-codecs", What: "the fast path reads an event without the label of its codecs", Caught: "I14",
 		Workload: crowded,
 		Source: []Rewrite{{`return wholeEvent`,
-			`return slices.DeleteFunc(slices.Clone(wholeEvent), func(field bson.E) bool { return field.Key == "codecs" })`}},
+			`return slices.DeleteFunc(slices.Clone(wholeEvent), func(field bson.E) bool { return field.Key == "registry" })`}},
 	},
 	{
 		Name: "recovery-waits-for-scan", What: "a missing retry is found only after all waiting events", Caught: "I2",
@@ -110,10 +110,10 @@ var ofCombinations = []Mutant{
 	},
 	{
 		Name: "changes-skip-ties", What: "a page of changes leaves out those that share the date of its last", Caught: "I2",
-		Workload: scenarios.Workload{ReconcileBatch: 1, PublishAt: 10 * time.Second, Topics: []scenarios.TopicLoad{
-			{Options: unordered, Events: 32, Together: 32, Delay: 5 * time.Minute, DelayAll: true},
+		Workload: scenarios.Workload{ReconcileBatch: 1, Topics: []scenarios.TopicLoad{
+			{Options: unordered, Events: 64, Together: 32, Pause: 30 * time.Second, Delay: 5 * time.Minute, DelayAll: true},
 		}},
-		Faults: []faults.Fault{crash(string(protocol.DeliveryCreate))},
+		Faults: []faults.Fault{crashAt(string(protocol.DeliveryCreate), 2)},
 		Source: []Rewrite{{`append(changes, lifecycle.DecodeChanges(reply.Documents)...)`, `append(changes, lifecycle.DecodeChanges(reply.Documents)[:1]...)`}},
 	},
 	{

@@ -106,7 +106,10 @@ var ofRetention = []Mutant{
 	{
 		Name: "second-group-skips", What: "the second group of a deploy begins after the events that the first gets", Caught: "I1",
 		Workload: scenarios.Workload{Groups: 2, DefaultStart: true, LaterGroupsAt: time.Minute, StayFor: 2 * time.Minute},
-		Source:   []Rewrite{{`return s.CreatedAt <= deployed`, `return true`}},
+		Source: []Rewrite{
+			{`return s.CreatedAt <= deployed`, `return true`},
+			{`recent := firstStartSince(groups, deployed)`, `recent := firstStartSince(nil, deployed)`},
+		},
 	},
 }
 

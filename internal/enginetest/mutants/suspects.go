@@ -8,13 +8,6 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// crashAtStart kills the process that starts the nth handler.
-func crashAtStart(nth int) faults.Fault {
-	f := crash(protocol.HandlerStart)
-	f.Occurrence = nth
-	return f
-}
-
 // ofSuspects concern events that have lost two workers, of which a process runs one at a time.
 var ofSuspects = []Mutant{{
 	Name: "suspect-keeps-its-place", What: "a suspect that succeeds while a backlog waits keeps the next one out", Caught: "I8",
@@ -22,6 +15,6 @@ var ofSuspects = []Mutant{{
 		Events: 2, Together: 2, Options: unordered, Do: scenarios.Work{Time: 20 * time.Second},
 		Crowd: scenarios.Crowd{Flowing: 120, Takes: time.Second, At: 35 * time.Second},
 	}}},
-	Faults: []faults.Fault{crashAtStart(2), crashAtStart(4)},
+	Faults: []faults.Fault{crashAt(protocol.HandlerStart, 2), crashAt(protocol.HandlerStart, 4)},
 	Source: []Rewrite{{`if x.attempt.Suspect {`, `if x.attempt.Suspect && !inBackground {`}},
 }}

@@ -21,9 +21,11 @@ var (
 	single    = engine.SubscribeOptions{Unordered: true, Delivery: engine.AtMostOnce}
 )
 
-func crash(point string) faults.Fault {
+func crash(point string) faults.Fault { return crashAt(point, 1) }
+
+func crashAt(point string, nth int) faults.Fault {
 	return faults.Fault{
-		Kind: faults.Crash, Process: faults.AnyProcess, Point: point, Position: faults.After, Occurrence: 1, Span: 5 * time.Second,
+		Kind: faults.Crash, Process: faults.AnyProcess, Point: point, Position: faults.After, Occurrence: nth, Span: 5 * time.Second,
 	}
 }
 
