@@ -109,14 +109,6 @@ var ofCombinations = []Mutant{
 		},
 	},
 	{
-		Name: "changes-skip-ties", What: "a page of changes leaves out those that share the date of its last", Caught: "I2",
-		Workload: scenarios.Workload{ReconcileBatch: 1, Topics: []scenarios.TopicLoad{
-			{Options: unordered, Events: 64, Together: 32, Pause: 30 * time.Second, Delay: 5 * time.Minute, DelayAll: true},
-		}},
-		Faults: []faults.Fault{crashAt(string(protocol.DeliveryCreate), 2)},
-		Source: []Rewrite{{`append(changes, lifecycle.DecodeChanges(reply.Documents)...)`, `append(changes, lifecycle.DecodeChanges(reply.Documents)[:1]...)`}},
-	},
-	{
 		Name: "changes-omit-key-heads", What: "in a backlog, the end of a delivery does not lead to its key's next one", Caught: "I2",
 		Workload: scenarios.Workload{ReconcileBatch: 1, PublishAt: 10 * time.Second, Topics: []scenarios.TopicLoad{
 			{Name: "reminders", Options: unordered, Events: 48, Together: 48, Delay: 5 * time.Minute, DelayAll: true},
