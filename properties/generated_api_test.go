@@ -39,6 +39,8 @@ var notDrawn = map[string]string{
 	"operate.Client.Event(eventID)":      "the same",
 	"operate.Filter.ErrorKey":            "it narrows a page after the query; the console's tests act on errors that share text",
 	"operate.Filter.OrderingKey":         "it adds one equality to a query; the tests of package operate list a key in each state",
+	"operate.Filter.OrderingKeys":        "the same for several keys; the tests of the console and the command act on them",
+	"operate.Client.Standstill":          "it returns what Overview and Health read; the console's tests stop a replica",
 	"operate.Request.Revision":           "it needs a second operator; the tests of package operate put one before each write",
 	"operate.Options.Store":              "the simulation supplies it",
 	"operate.Options.Host":               "the simulation supplies it",

@@ -52,7 +52,7 @@ func (a *app) onDeliveries(action deliveryAction) *cobra.Command {
 			if len(args) > 1 || all == (len(args) == 1) {
 				return errors.New("expected either one event ID or --all")
 			}
-			for _, name := range []string{"topic", "key", "state", "error", "since", "until"} {
+			for _, name := range []string{"topic", "key", "no-key", "state", "error", "since", "until"} {
 				if !all && command.Flags().Changed(name) {
 					return fmt.Errorf("--%s needs --all", name)
 				}
@@ -61,7 +61,11 @@ func (a *app) onDeliveries(action deliveryAction) *cobra.Command {
 		},
 		RunE: a.connected(func(ctx context.Context, c *operate.Client, args []string) error {
 			if all {
-				return a.onAll(ctx, c, action, selected.Filter, request, yes)
+				filter, err := a.resolve(ctx, c, selected)
+				if err != nil {
+					return err
+				}
+				return a.onAll(ctx, c, action, filter, request, yes)
 			}
 			ref.Group, ref.EventID = selected.Group, args[0]
 			result, err := action.one(c, ctx, ref, request)
@@ -127,6 +131,12 @@ func (a *app) skip() *cobra.Command {
 		Use: "skip EVENT", Short: "Cancel a delivery that waits", Args: oneEvent,
 		RunE: a.connected(func(ctx context.Context, c *operate.Client, args []string) error {
 			ref.EventID = args[0]
+			// A confirmed skip waits for the gap between two attempts.
+			plan, err := c.Skip(ctx, ref, operate.Request{DryRun: true})
+			if err != nil {
+				return err
+			}
+			request.Revision = plan.Revision
 			result, err := c.Skip(ctx, ref, request)
 			return a.report("skip", request, result, err)
 		}),

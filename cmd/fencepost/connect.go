@@ -32,7 +32,7 @@ func (a *app) connected(
 	return func(command *cobra.Command, args []string) error {
 		a.parsed = true
 		// An unset shell variable must not widen a selection.
-		for _, name := range []string{"group", "topic", "key", "error", "since", "until"} {
+		for _, name := range selectors {
 			if f := command.Flag(name); f != nil && f.Changed && strings.TrimSpace(f.Value.String()) == "" {
 				return invalid("--%s is empty", name)
 			}
@@ -52,6 +52,9 @@ func (a *app) connected(
 		client, err := operate.New(operate.Options{Store: mongostore.New(database), CollectionPrefix: a.prefix})
 		if err != nil {
 			return err
+		}
+		for i := range args { // an event ID, perhaps from a list with CR LF
+			args[i] = strings.TrimSpace(args[i])
 		}
 		return run(command.Context(), client, args)
 	}

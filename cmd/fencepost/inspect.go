@@ -35,7 +35,11 @@ func (a *app) list() *cobra.Command {
 			if err := selected.parse(); err != nil {
 				return err
 			}
-			query.Filter = selected.Filter
+			filter, err := a.resolve(ctx, c, selected)
+			if err != nil {
+				return err
+			}
+			query.Filter = filter
 			page, err := c.List(ctx, query)
 			if err != nil {
 				return err
@@ -65,7 +69,12 @@ func (a *app) show() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return output(a, detail, printDetail)
+			shown := delivery{Detail: detail}
+			shown.Cause, shown.Stuck, err = c.Standstill(ctx, detail.Scope)
+			if err != nil {
+				return err
+			}
+			return output(a, shown, printDetail)
 		}),
 	}
 	groupFlag(command, &ref)

@@ -94,6 +94,9 @@ func (a *app) root() *cobra.Command {
 		a.topicAction("pause", "Stop a group from starting handlers of a topic", (*operate.Client).Pause),
 		a.topicAction("resume", "End a pause", (*operate.Client).Resume),
 	)
+	for _, command := range root.Commands() {
+		refuseRepeatedSelectors(command)
+	}
 	return root
 }
 

@@ -20,7 +20,7 @@ import (
 
 // call is a command line, and what it must print and return.
 type call struct {
-	args   string
+	args   string // ␣ and ␍ stand for a space and a carriage return within an argument
 	code   int
 	text   string
 	answer string // typed at the prompt; if empty, there is no terminal
@@ -33,7 +33,11 @@ func (c call) check(t *testing.T, uri string) (printed string) {
 		in: strings.NewReader(c.answer), out: &out, errOut: &errOut, interactive: c.answer != "",
 		getenv: func(name string) string { return map[string]string{uriVariable: uri}[name] },
 	}
-	code := a.run(t.Context(), strings.Fields(c.args))
+	args := strings.Fields(c.args)
+	for i := range args {
+		args[i] = strings.NewReplacer("␣", " ", "␍", "\r").Replace(args[i])
+	}
+	code := a.run(t.Context(), args)
 	printed = out.String() + errOut.String()
 	if code != c.code || !strings.Contains(printed, c.text) {
 		t.Errorf("%s: exit %d, want %d and %q in\n%s", c.args, code, c.code, c.text, printed)
@@ -116,6 +120,44 @@ func TestCommands(t *testing.T) {
 		c.args += " -g mail -t order.placed --database " + database.Name()
 		c.check(t, uri)
 	}
+}
+
+func TestKeysAsPeopleTypeThem(t *testing.T) {
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		database := testmongo.Database(t, uri)
+		shop, err := outage.Start(t.Context(), mongostore.New(database))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer shop.Close()
+		if err := shop.HoldKeys(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		const dismiss = "dismiss --all --yes -r x "
+		for _, c := range []call{
+			{"status", 0, "has 12 keys that failed deliveries hold; the first 10 are: ", ""},
+			{"list --state queued --key account-1", 0, "account-1  pending", ""},
+			{dismiss + "--dry-run --key account-1", 0, "the key's later events run", ""},
+			{dismiss + "--key account-1 --key account-2", 0, "Dismissed 2 deliveries.", ""},
+			{dismiss + `--key account-3␣ --key account-4␍ --key "account-5"`, 0, "Dismissed 3 deliveries.", ""},
+			{dismiss + "--key account-6 --key acount-7", 0, `No failed delivery matches --key "acount-7".`, ""},
+			{dismiss + "--no-key", 0, "Dismissed 1 delivery.", ""},
+			{dismiss + "--no-key", 0, "No failed delivery matches --no-key.", ""},
+			{dismiss + "--error refussed", 0, `No failed delivery matches --error "refussed".`, ""},
+			{dismiss + "--key account-7 --key ␣", 2, "--key is empty", ""},
+			{dismiss + "--topic payout.due --topic order.placed", 2, `already has "payout.due"`, ""},
+			{"retry --all --yes -r x --key account-7␍ --key account-8", 0, "Retried 2 deliveries.", ""},
+			{"show " + shop.Entries[0] + "␍", 0, "is closed", ""},
+			{"status", 0, "has 3 keys that failed deliveries hold: ", ""},
+		} {
+			c.args += " --database " + database.Name()
+			c.check(t, uri)
+		}
+		// The seven events behind the dismissals, and both events of each retried key.
+		if err := shop.Await(t.Context(), outage.Payouts, operate.Succeeded, 7+2*2); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestJSONEscapesControlCharacters(t *testing.T) {

@@ -99,20 +99,17 @@ func notesOf(t operate.TopicStatus) (notes []string) {
 	for _, warning := range t.Warnings {
 		notes = append(notes, "Warning: "+name+" "+warning)
 	}
-	if t.Stuck != "" && !t.Blocked() {
-		notes = append(notes, name+" "+t.Stuck)
-	}
-	if t.Blocked() {
-		note := name + " is blocked by event " + t.Head
-		if !t.HeadDueAt.IsZero() {
-			note += ", which is due at " + opsformat.Time(t.HeadDueAt)
-		}
-		notes = append(notes, note)
+	if holdup, _ := opsformat.Holdup(t); holdup != "" {
+		notes = append(notes, name+" "+holdup)
 	} else if t.Retrying > 0 {
 		notes = append(notes, name+" "+opsformat.Retrying(t.Retrying))
 	}
 	if len(t.HeldKeys) > 0 {
-		notes = append(notes, fmt.Sprintf("%s is ordered by key, and failed deliveries hold the keys %q", name, t.HeldKeys))
+		var keys []string
+		for _, key := range t.HeldKeys {
+			keys = append(keys, opsformat.QuoteKey(key))
+		}
+		notes = append(notes, name+" "+opsformat.HeldKeys(t)+": "+strings.Join(keys, " "))
 	} else if t.ByKey {
 		notes = append(notes, name+" is ordered by key")
 	}
@@ -147,17 +144,30 @@ func printPage(w io.Writer, page operate.Page) {
 	}
 }
 
-func printDetail(w io.Writer, d operate.Detail) {
+// delivery is what show prints: a delivery, and why its topic stands still.
+type delivery struct {
+	operate.Detail
+	Cause operate.Cause `json:"cause,omitempty"`
+	Stuck string        `json:"stuck,omitempty"`
+}
+
+func printDetail(w io.Writer, d delivery) {
 	row(w, "Event", d.EventID)
 	row(w, "Group", d.Group)
 	row(w, "Topic", d.Topic)
-	if d.OrderingKey != "" {
-		row(w, "Key", d.OrderingKey)
+	if d.OrderingKey != "" || d.ByKey {
+		row(w, "Key", cmp.Or(d.OrderingKey, opsformat.NoKey))
 	}
 	row(w, "State", string(d.State))
 	row(w, "Published", opsformat.Time(d.PublishedAt))
 	if d.Paused {
 		row(w, "Note", "the topic is paused")
+	}
+	if d.Stuck != "" && d.Cause != operate.HeldKey {
+		row(w, "Note", "the topic "+d.Stuck)
+	}
+	if d.ByKey && d.State == operate.Failed {
+		row(w, "Note", opsformat.HoldsKey)
 	}
 	if d.ReplacedBy != "" {
 		row(w, "Note", "this group was replaced by "+d.ReplacedBy+", which takes over its unfinished events")

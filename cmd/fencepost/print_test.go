@@ -22,8 +22,19 @@ func wantPrinted[T any](t *testing.T, write func(io.Writer, T), value T, parts .
 func TestStatusNamesRetriesKeysAndTopicsWithoutAGroup(t *testing.T) {
 	wantPrinted(t, printStatus, []operate.TopicStatus{
 		{Scope: operate.Scope{Topic: "typo"}, Undiscovered: 2, Warnings: []string{"has no group"}},
-		{Scope: operate.Scope{Group: "shop", Topic: "jobs"}, Retrying: 120, ByKey: true, HeldKeys: []string{"", "a b"}},
-	}, "-\ttypo\t2\t", "Warning: typo has no group", "jobs in shop has 120 retrying deliveries", `the keys ["" "a b"]`)
+		{Scope: operate.Scope{Group: "shop", Topic: "jobs"}, Retrying: 120, ByKey: true, HeldKeys: []string{"", "a b"}, HeldKeyCount: 17},
+	}, "-\ttypo\t2\t", "Warning: typo has no group", "jobs in shop has 120 retrying deliveries",
+		`has 17 keys that failed deliveries hold; the first 2 are: (no key) "a b"`)
+}
+
+func TestStatusGivesOneCauseForDeadWorkers(t *testing.T) {
+	notes := notesOf(operate.TopicStatus{
+		Scope: operate.Scope{Group: "shop", Topic: "jobs"}, Ordered: true, Head: "e1", Retrying: 1,
+		Cause: operate.NoReplica, Stuck: "has no replica at work",
+	})
+	if len(notes) != 1 || notes[0] != "jobs in shop has no replica at work" {
+		t.Errorf("got %q", notes)
+	}
 }
 
 func TestListAndShowNameKeysAndWorkers(t *testing.T) {
@@ -31,6 +42,6 @@ func TestListAndShowNameKeysAndWorkers(t *testing.T) {
 	wantPrinted(t, printPage, operate.Page{Deliveries: []operate.Delivery{d}}, "TOPIC\tSTATE", "jobs\trunning")
 	d.OrderingKey = "account-7"
 	wantPrinted(t, printPage, operate.Page{Deliveries: []operate.Delivery{d}}, "TOPIC\tKEY\tSTATE", "jobs\taccount-7\trunning")
-	wantPrinted(t, printDetail, operate.Detail{Delivery: d, Attempts: []operate.Attempt{{Number: 1, Worker: "web-3"}}},
+	wantPrinted(t, printDetail, delivery{Detail: operate.Detail{Delivery: d, Attempts: []operate.Attempt{{Number: 1, Worker: "web-3"}}}},
 		"Key\taccount-7", "\tweb-3\t")
 }

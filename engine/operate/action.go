@@ -18,7 +18,8 @@ type Request struct {
 	DryRun bool
 	// Revision, unless empty, is the [Result.Revision] of a dry run. The action returns ErrRefused
 	// if its delivery has changed since, or its topic was paused or resumed, even by an earlier
-	// call with this request. RetryAll, DismissAll and Remove take none.
+	// call with this request. A skip is not refused for further attempts of its delivery. RetryAll,
+	// DismissAll and Remove take no revision.
 	Revision string
 }
 

@@ -19,11 +19,11 @@ func (c *Client) Dismiss(ctx context.Context, ref Ref, request Request) (r Resul
 	if err := c.checkAction(ctx, request); err != nil {
 		return r, err
 	}
-	d, _, err := c.resolve(ctx, ref, 1)
+	d, s, err := c.resolve(ctx, ref, 1)
 	if err != nil {
 		return r, err
 	}
-	if err := request.checkDelivery(d); err != nil {
+	if err := request.checkDelivery(d, d.revision()); err != nil {
 		return r, err
 	}
 	defer func() { r, err = request.conclude(d.revision(), r, err) }()
@@ -35,6 +35,7 @@ func (c *Client) Dismiss(ctx context.Context, ref Ref, request Request) (r Resul
 	case ref.Attempt != 0 && ref.Attempt != now.Attempt:
 		return r, refused("the latest attempt is %d, not %d", now.Attempt, ref.Attempt)
 	}
+	r.warnOfRelease(s)
 	if err := c.dismiss(ctx, []storedDelivery{d}, request, &r); err != nil || r.Changed > 0 {
 		return r, err
 	}
@@ -58,10 +59,21 @@ func (c *Client) DismissAll(ctx context.Context, f Filter, request Request) (r R
 	if f.State != Failed {
 		return r, fmt.Errorf("%w: only failed deliveries can be dismissed, not %s ones", ErrInvalid, f.State)
 	}
-	err = c.inBatches(ctx, f, &r, nil, func(_ subscription, batch []storedDelivery) error {
+	warn := func(_ context.Context, s subscription, r *Result) error {
+		r.warnOfRelease(s)
+		return nil
+	}
+	err = c.inBatches(ctx, f, &r, warn, func(_ subscription, batch []storedDelivery) error {
 		return c.dismiss(ctx, batch, request, &r)
 	})
 	return r, err
+}
+
+// warnOfRelease says what a dismissal sets going.
+func (r *Result) warnOfRelease(s subscription) {
+	if s.byKey() {
+		r.warn(s, "is ordered by key: a failed delivery holds its key, and once it is dismissed the key's later events run")
+	}
 }
 
 // dismiss matches only the failures that were read. It removes their expiry, so that a replica

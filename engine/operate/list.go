@@ -18,10 +18,14 @@ import (
 // Filter selects deliveries.
 type Filter struct {
 	Scope
-	// State defaults to Failed.
+	// State defaults to Failed. Queued includes the deliveries behind the head of their ordering
+	// key, as [TopicStatus.Queued] does.
 	State State
 	// OrderingKey, unless empty, selects that key's deliveries in topics that are ordered by key.
 	OrderingKey string
+	// OrderingKeys selects further keys. The empty one selects the events without a key, which
+	// share it in such a topic.
+	OrderingKeys []string
 	// ErrorContains is a text in the error's message or code, in any case. It needs the state
 	// Retrying, or one that is Retryable.
 	ErrorContains string
@@ -31,6 +35,26 @@ type Filter struct {
 	// retrying delivery.
 	Since, Until time.Time
 }
+
+// keys returns the selected ordering keys. None selects every delivery.
+func (f Filter) keys() []string {
+	if f.OrderingKey == "" {
+		return f.OrderingKeys
+	}
+	return append([]string{f.OrderingKey}, f.OrderingKeys...)
+}
+
+// ofKeys is the condition that the field has one of the selected keys, or none if none is selected.
+func (f Filter) ofKeys(field string) bson.D {
+	if len(f.keys()) == 0 {
+		return nil
+	}
+	return bson.D{among(field, f.keys(), func(key string) string { return key })}
+}
+
+// queuesByKey reports whether the matches include deliveries that wait behind the head of their
+// key. Those have no attempt yet, so they are searched among the deliveries.
+func (f Filter) queuesByKey(s subscription) bool { return f.State == Queued && s.byKey() }
 
 // hasErrors reports whether each delivery in the filter's state has an error.
 func (f Filter) hasErrors() bool { return f.State.Retryable() || f.State == Retrying }
@@ -45,7 +69,7 @@ func (f Filter) withDefaults() (Filter, error) {
 		problem = "only failed, retrying, skipped and dismissed deliveries can be searched by error"
 	case !utf8.ValidString(f.ErrorContains) || strings.ContainsRune(f.ErrorContains, 0):
 		problem = "the error text must be UTF-8 without NUL"
-	case !utf8.ValidString(f.OrderingKey):
+	case !utf8.ValidString(strings.Join(f.keys(), " ")):
 		problem = "the ordering key must be UTF-8"
 	case bounded && !f.hasErrors() && f.State != Succeeded:
 		problem = fmt.Sprintf("since and until need deliveries that have ended or are retrying, not %s ones", f.State)
@@ -78,10 +102,7 @@ func (f Filter) indexed() (all bson.D) {
 
 // conditions are for the deliveries collection, without the scope.
 func (f Filter) conditions() bson.D {
-	all := f.indexed()
-	if f.OrderingKey != "" {
-		all = append(all, is(f.keyField(), f.OrderingKey))
-	}
+	all := append(f.indexed(), f.ofKeys(f.keyField())...)
 	switch f.State {
 	case Retrying:
 		return all // its attempts have the error, which matches checks
@@ -128,6 +149,10 @@ func (f Filter) keyField() string {
 
 // matches checks the conditions that the query of a delivery does not.
 func (f Filter) matches(d storedDelivery) bool {
+	if f.State == Queued {
+		state := d.summary().State
+		return state == Queued || (state == Pending && d.key().Ordered)
+	}
 	if f.State != Retrying {
 		return f.selects(d.Error)
 	}
@@ -201,7 +226,7 @@ func (c *Client) List(ctx context.Context, q Query) (Page, error) {
 	}
 	stored, err := c.load(ctx, filter, found)
 	for _, d := range stored {
-		if s := d.summary(); s.State == filter.State || filter.State == Pending {
+		if s := d.summary(); s.State == filter.State || filter.State == Pending || filter.State == Queued {
 			page.Deliveries = append(page.Deliveries, s)
 		}
 	}

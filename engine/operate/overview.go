@@ -29,9 +29,14 @@ type TopicStatus struct {
 	// name. It is empty if the topic makes progress, or if an operator has paused it. Engine.Health
 	// has the same rule.
 	Stuck string `json:"stuck,omitempty"`
+	// Cause is the kind of that standstill, and StuckEvent the event at which it is, if any.
+	Cause      Cause  `json:"cause,omitempty"`
+	StuckEvent string `json:"stuckEvent,omitempty"`
 	// HeldKeys are up to ten ordering keys that wait until a failed delivery is retried or
 	// dismissed. Events without a key share the empty one.
 	HeldKeys []string `json:"heldKeys,omitempty"`
+	// HeldKeyCount counts all such keys.
+	HeldKeyCount int `json:"heldKeyCount,omitempty"`
 	// Undiscovered events have no delivery yet. They pile up while no replica runs.
 	// Events without a sequence, from Pulse before 4.4, do not count.
 	Undiscovered int `json:"undiscovered"`
@@ -61,8 +66,11 @@ type TopicStatus struct {
 }
 
 // Blocked reports whether the topic is ordered and waits for a retry, for a lost worker, or for a
-// head that is not due.
+// head that is not due. A topic that is stuck for another cause, such as NoReplica, is not blocked.
 func (t TopicStatus) Blocked() bool {
+	if t.Cause != "" && t.Cause != Failing && t.Cause != Delayed {
+		return false
+	}
 	return t.Head != "" && t.Running == 0 && (t.Retrying+t.Abandoned > 0 || !t.HeadDueAt.IsZero())
 }
 
@@ -93,11 +101,9 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 		if err != nil {
 			return nil, err
 		}
-		standstill, err := inspect.CheckTopic(c.reader(ctx), c.commandsOf(s.Group), s.Topic, s.byKey())
-		if err != nil {
+		if err := c.addStandstill(ctx, s, &overview[i]); err != nil {
 			return nil, err
 		}
-		overview[i].Stuck, overview[i].HeldKeys = standstill.Reason, standstill.HeldKeys
 		copies, err := c.warnOfCopies(ctx, s)
 		if err != nil {
 			return nil, err
@@ -197,7 +203,7 @@ func matching(filter bson.D) bson.A { return bson.A{doc("$match", filter)} }
 
 // countersOf returns the counters of a subscription's matches.
 func (c *Client) countersOf(s subscription, f Filter, into *int) (counters []counter) {
-	for _, r := range waitingRanges(f.State, s.Now) {
+	for _, r := range f.narrow(waitingRanges(f.State, s.Now)) {
 		counters = append(counters, counter{into, c.history, matching(s.match(r.filter...))})
 	}
 	if counters == nil {

@@ -29,7 +29,7 @@ func (c *Client) Retry(ctx context.Context, ref Ref, request Request) (r Result,
 	if err != nil {
 		return r, err
 	}
-	if err := request.checkDelivery(d); err != nil {
+	if err := request.checkDelivery(d, d.revision()); err != nil {
 		return r, err
 	}
 	c = c.fencedAt(d, request)

@@ -32,16 +32,31 @@ func (d storedDelivery) revision() string {
 	return revisionOf(d.ID, d.Status, d.FinalAttempt, dismissed, last.ID, last.Status, last.Token, last.DueAt.UnixMilli())
 }
 
+// skipRevision identifies what operators have done to the delivery, and whether it has ended. It
+// outlasts further attempts, since whoever skips a failing event means the event.
+func (d storedDelivery) skipRevision() string {
+	latest := latestOf(d.allActions())
+	return revisionOf(d.ID, d.Status, d.RetriedAfter, latest.Kind, latest.At.UnixMilli())
+}
+
+// allActions returns the actions of the delivery, and of those of its attempts that were read.
+func (d storedDelivery) allActions() []Action {
+	actions := slices.Clone(d.Actions)
+	for _, attempt := range slices.Backward(d.Attempts) {
+		actions = append(actions, attempt.Actions...)
+	}
+	return actions
+}
+
 // revision identifies the subscription's latest pause or resume.
 func (s subscription) revision() string { return revisionOf(s.ID, s.Revision) }
 
 // checkDelivery refuses a request for another revision of the delivery.
-func (r Request) checkDelivery(d storedDelivery) error {
-	if r.Revision == "" || r.Revision == d.revision() {
+func (r Request) checkDelivery(d storedDelivery, revision string) error {
+	if r.Revision == "" || r.Revision == revision {
 		return nil
 	}
-	actions := slices.Concat(d.Actions, d.last().Actions)
-	return refused("the delivery has changed in the meantime: its state is %s%s", d.summary().State, describeLatest(actions))
+	return refused("the delivery has changed in the meantime: its state is %s%s", d.summary().State, describeLatest(d.allActions()))
 }
 
 // checkTopic refuses a request for another revision of the subscription.
@@ -57,13 +72,18 @@ func describeLatest(actions []Action) string {
 	if len(actions) == 0 {
 		return ""
 	}
-	latest := actions[0]
+	latest := latestOf(actions)
+	return fmt.Sprintf("; the latest action is a %s by %s: %s", latest.Kind, latest.By, latest.Reason)
+}
+
+// latestOf returns the zero Action if there is none.
+func latestOf(actions []Action) (latest Action) {
 	for _, action := range actions {
 		if !action.At.Before(latest.At) {
 			latest = action
 		}
 	}
-	return fmt.Sprintf("; the latest action is a %s by %s: %s", latest.Kind, latest.By, latest.Reason)
+	return latest
 }
 
 // conclude completes the outcome of an action whose target had that revision when it was read. A

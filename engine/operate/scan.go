@@ -75,14 +75,15 @@ func (c *Client) scan(
 	ctx context.Context, s subscription, f Filter, after position, limit int,
 ) (found []position, err error) {
 	bounded := !f.Since.IsZero() || !f.Until.IsZero()
-	if f.ErrorKey != "" || (f.State == Retrying && (f.ErrorContains != "" || bounded)) {
+	if f.ErrorKey != "" || f.queuesByKey(s) || (f.State == Retrying && (f.ErrorContains != "" || bounded)) {
 		return c.scanErrors(ctx, s, f, after, limit)
 	}
 	return c.scanIndex(ctx, s, f, after, limit)
 }
 
 // scanErrors is scan for positions with their errors. It checks here what the server cannot: the
-// group of an error, and the failure of a retrying delivery, which is in an earlier attempt.
+// group of an error, the failure of a retrying delivery, which is in an earlier attempt, and
+// whether a pending delivery is queued.
 func (c *Client) scanErrors(
 	ctx context.Context, s subscription, f Filter, after position, limit int,
 ) (found []position, err error) {
@@ -103,12 +104,13 @@ func (c *Client) scanErrors(
 
 // matchErrors returns the positions whose errors match the filter, each with its error.
 func (c *Client) matchErrors(ctx context.Context, f Filter, batch []position) (matches []position, err error) {
-	if f.State != Retrying {
+	if f.State != Retrying && f.State != Queued {
 		return slices.DeleteFunc(batch, func(p position) bool { return !f.selects(p.Error) }), nil
 	}
 	stored, err := c.load(ctx, f, batch)
-	failures := map[string]*Failure{} // by the ID of the waiting attempt
+	failures := map[string]*Failure{} // by the ID of the delivery, and of its waiting attempt
 	for _, d := range stored {
+		failures[d.ID] = d.summary().Error
 		failures[d.last().ID] = d.summary().Error
 	}
 	for _, p := range batch {
@@ -124,11 +126,11 @@ func (c *Client) matchErrors(ctx context.Context, f Filter, batch []position) (m
 func (c *Client) scanIndex(
 	ctx context.Context, s subscription, f Filter, after position, limit int,
 ) (found []position, err error) {
-	if waiting := waitingRanges(f.State, s.Now); waiting != nil {
+	if waiting := waitingRanges(f.State, s.Now); waiting != nil && !f.queuesByKey(s) {
 		return c.scanAttempts(ctx, s, f.narrow(waiting), after, limit)
 	}
 	index := lifecycle.IndexHead
-	if f.OrderingKey != "" && f.keyField() == fieldQueuedKey {
+	if len(f.keys()) > 0 && f.keyField() == fieldQueuedKey {
 		index = lifecycle.IndexKeys
 	}
 	fields := positionFields
@@ -153,13 +155,10 @@ func (c *Client) scanIndex(
 	return found, err
 }
 
-// narrow adds the filter's ordering key, if it has one, to each range.
+// narrow adds the filter's ordering keys to each range.
 func (f Filter) narrow(ranges []attemptRange) []attemptRange {
-	if f.OrderingKey == "" {
-		return ranges
-	}
 	for i, r := range ranges {
-		ranges[i].filter = append(r.filter, is(fieldOrderingKey, f.OrderingKey))
+		ranges[i].filter = append(r.filter, f.ofKeys(fieldOrderingKey)...)
 	}
 	return ranges
 }

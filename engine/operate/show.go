@@ -37,6 +37,8 @@ type Event struct {
 type Detail struct {
 	Delivery
 	Paused bool `json:"paused"`
+	// ByKey is set if the group orders by key. A failed delivery then holds its OrderingKey.
+	ByKey bool `json:"byKey,omitempty"`
 	// ReplacedBy is the group that has replaced this one, or is taking over.
 	ReplacedBy string `json:"replacedBy,omitempty"`
 	// Head is the event that its topic handles next, if that is ordered and the delivery is
@@ -56,6 +58,7 @@ func (c *Client) Show(ctx context.Context, ref Ref) (Detail, error) {
 		return Detail{}, err
 	}
 	detail := Detail{Delivery: d.summary(), Paused: s.Paused, ReplacedBy: s.Successor.Group, Attempts: []Attempt{}}
+	detail.ByKey = s.byKey()
 	for _, attempt := range slices.Backward(d.Attempts) {
 		attempt.State = attempt.state(d.Now)
 		detail.Attempts = append(detail.Attempts, attempt.Attempt)

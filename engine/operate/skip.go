@@ -20,20 +20,59 @@ import (
 // For an event that was just published, it waits up to two poll intervals until a replica has
 // discovered it.
 //
-// It refuses while a worker holds the attempt: the handler could overlap with the next one.
-func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, err error) {
+// It refuses while a worker holds the attempt: the handler could overlap with the next one. A dry
+// run, and a request with its revision, first wait up to five seconds for the gap between two
+// attempts of an event that keeps failing.
+func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (Result, error) {
 	if err := c.checkAction(ctx, request); err != nil {
-		return r, err
+		return Result{}, err
 	}
-	d, s, err := c.resolveOnceDiscovered(ctx, ref)
-	if err != nil {
-		return r, err
+	isConfirmed := request.DryRun || request.Revision != ""
+	attempts := int32(1)
+	if isConfirmed {
+		attempts = detailAttempts // the revision covers their actions
 	}
-	if err := request.checkDelivery(d); err != nil {
-		return r, err
+	var began time.Time
+	for {
+		d, s, err := c.resolveOnceDiscovered(ctx, ref, attempts)
+		if err != nil {
+			return Result{}, err
+		}
+		if err := request.checkDelivery(d, d.skipRevision()); err != nil {
+			return Result{}, err
+		}
+		began = cmp.Or(began, d.Now)
+		r, err := c.fencedAt(d, request).skip(ctx, s, d, ref, request)
+		mayWait := isConfirmed && ref.Attempt == 0 && d.Now.Sub(began).Abs() < skipPatience
+		switch {
+		case store.IsDuplicateKey(err): // it has just become the head of its key
+		case mayWait && errors.Is(err, ErrRefused) && d.isRetriedSoon():
+			c.host.Enter(func() { err = c.host.Sleep(ctx, skipPause) })
+			if err != nil {
+				return Result{}, err
+			}
+		default:
+			return request.conclude(d.skipRevision(), r, err)
+		}
 	}
-	c = c.fencedAt(d, request)
-	defer func() { r, err = request.conclude(d.revision(), r, err) }()
+}
+
+// A confirmed skip looks for a gap between two attempts for skipPatience, once in each skipPause.
+const (
+	skipPatience = 5 * time.Second
+	skipPause    = 10 * time.Millisecond
+)
+
+// isRetriedSoon reports whether the delivery has failed before, and its attempt waits, or has begun
+// or ended just now. So a handler that hangs, and a replica that is gone, cause no wait.
+func (d storedDelivery) isRetriedSoon() bool {
+	now, last := d.summary(), d.last()
+	isRecent := d.Now.Sub(cmp.Or(last.EndedAt, last.StartedAt)) < skipPatience
+	return d.Status == statusPending && now.Error != nil && (now.State == Retrying || isRecent)
+}
+
+// skip cancels the delivery as it was read.
+func (c *Client) skip(ctx context.Context, s subscription, d storedDelivery, ref Ref, request Request) (r Result, err error) {
 	if d.skipped() {
 		return Result{Unchanged: 1}, nil
 	}
@@ -52,9 +91,6 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 		return r, nil
 	}
 	reply, err := c.write(ctx, c.skipAttempt(d, request))
-	if store.IsDuplicateKey(err) { // it has just become the head of its key
-		return c.Skip(ctx, ref, request)
-	}
 	if err != nil {
 		return r, err
 	}
@@ -67,9 +103,6 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 	if err != nil {
 		return r, err
 	}
-	if err := request.checkDelivery(d); err != nil {
-		return r, err
-	}
 	if !d.skipped() {
 		return r, refused("a worker claimed the attempt first; pause the topic, then skip")
 	}
@@ -78,9 +111,9 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 
 // resolveOnceDiscovered is resolve, but waits for a delivery or a first attempt that is about to be
 // created. To create them here would put an ordered topic's event ahead of undiscovered ones.
-func (c *Client) resolveOnceDiscovered(ctx context.Context, ref Ref) (storedDelivery, subscription, error) {
+func (c *Client) resolveOnceDiscovered(ctx context.Context, ref Ref, attempts int32) (storedDelivery, subscription, error) {
 	for waited, pause := time.Duration(0), 5*time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
-		d, s, err := c.resolve(ctx, ref, 1)
+		d, s, err := c.resolve(ctx, ref, attempts)
 		if !errors.Is(err, ErrNotFound) && (err != nil || d.Status != statusPending || len(d.Attempts) > 0 || d.waitsInKey()) {
 			return d, s, err
 		}

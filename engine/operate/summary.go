@@ -93,15 +93,29 @@ func (c *Client) groupErrors(
 
 // count counts a subscription's matches, up to MaxCount.
 func (c *Client) count(ctx context.Context, s subscription, f Filter) (count int, err error) {
-	counters := c.countersOf(s, f, &count)
-	if f.OrderingKey != "" { // the counters of attempts lack the key
-		for i, counter := range counters {
-			counters[i].stages = append(counter.stages, doc("$match", doc(fieldOrderingKey, f.OrderingKey)))
-		}
+	if f.queuesByKey(s) {
+		return c.countQueued(ctx, s, f)
 	}
-	rows, err := read[statusRow](ctx, c, c.statusQuery(s, counters))
+	rows, err := read[statusRow](ctx, c, c.statusQuery(s, c.countersOf(s, f, &count)))
 	for _, row := range rows {
 		count = min(count+row.Count, MaxCount)
 	}
 	return count, err
+}
+
+// countQueued counts the pending deliveries that are in no other state, as an overview does.
+func (c *Client) countQueued(ctx context.Context, s subscription, f Filter) (int, error) {
+	counts := map[State]int{}
+	for _, state := range []State{Running, Abandoned, Retrying, Pending} {
+		f.State = state
+		count, err := c.count(ctx, s, f)
+		if err != nil {
+			return 0, err
+		}
+		counts[state] = count
+	}
+	if counts[Pending] == MaxCount {
+		return MaxCount, nil
+	}
+	return max(0, counts[Pending]-counts[Running]-counts[Abandoned]-counts[Retrying]), nil
 }

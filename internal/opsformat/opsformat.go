@@ -81,14 +81,6 @@ func TopicName(scope operate.Scope) string {
 	return scope.Topic + " in " + scope.Group
 }
 
-// Retrying says how many deliveries of a topic are retrying. It continues the topic's name.
-func Retrying(n int) string {
-	if n == 1 {
-		return "has 1 retrying delivery"
-	}
-	return "has " + Count(n) + " retrying deliveries"
-}
-
 // Deliveries is a count with its noun.
 func Deliveries(n int) string {
 	if n == 1 {

@@ -111,3 +111,31 @@ func TestConsoleFindsAndRetriesAFailedEventByKeyboard(t *testing.T) {
 		})
 	}
 }
+
+func TestConsoleReleasesAHeldKeyByKeyboard(t *testing.T) {
+	for _, width := range []int64{390, 1280} {
+		t.Run(fmt.Sprint(width), func(t *testing.T) {
+			shop, address := serveConsole(t)
+			if err := shop.HoldKeys(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			k := keyboard{open(t), width}
+			k.do(chromedp.EmulateViewport(width, 900), chromedp.Navigate(address))
+			k.sees("keys", "payout.due in billing has 12 held keys")
+			if evaluate[bool](k.browser, `[...document.querySelectorAll('.troubles li')].some(line => line.offsetHeight > 30)`) {
+				t.Error("a topic of the headline takes several lines")
+			}
+			k.do(chromedp.Navigate(address + "list?nokey=1"))
+			k.sees("no-key", "Matches: 1")
+			k.follow(evaluate[string](k.browser, `document.querySelector('.event a').innerText`))
+			k.sees("held", "holds its ordering key")
+			k.follow("Dismiss")
+			k.sees("release", "later events run")
+			k.await(`document.activeElement.name == 'reason'`)
+			k.do(chromedp.KeyEvent("paid by hand" + kb.Enter))
+			k.sees("released", "dismiss by oncall")
+			k.follow("Overview")
+			k.sees("fewer-keys", "has 11 held keys")
+		})
+	}
+}

@@ -40,7 +40,8 @@ func main() {
 const welcome = `Console: http://demo:%s@%s/
 
 The payment provider was down, and is back: retry billing's failed orders.
-One bad entry blocks the ledger: skip it. The command line works too:
+One bad entry blocks the ledger: skip it. Failed payouts hold their accounts'
+keys: retry or dismiss one, and its next payout runs. The command line works too:
 
   export FENCEPOST_MONGODB_URI='%s'
   go run ./cmd/fencepost status
@@ -64,6 +65,9 @@ func run(ctx context.Context, port int, out io.Writer) error {
 		return err
 	}
 	defer shop.Close()
+	if err := shop.HoldKeys(ctx); err != nil {
+		return err
+	}
 	token := rand.Text()
 	handler, err := console.New(shop.Client, console.Options{AllowActions: true, Token: token})
 	if err != nil {

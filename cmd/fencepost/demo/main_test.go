@@ -24,7 +24,8 @@ func TestTheDemoServesFailuresUntilItIsInterrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	if page, _ := io.ReadAll(response.Body); !bytes.Contains(page, []byte("8 deliveries failed")) {
+	if page, _ := io.ReadAll(response.Body); !bytes.Contains(page, []byte("20 deliveries failed")) ||
+		!bytes.Contains(page, []byte("has 12 held keys")) {
 		t.Errorf("overview: %s", page)
 	}
 	interrupt()

@@ -83,13 +83,12 @@ func (c *console) confirm(a action) page {
 			return view{}, errReadOnly
 		}
 		name, _, _ := r.BasicAuth()
-		return c.plan(r.Context(), r, a, operate.Request{By: cmp.Or(login(r), name, c.Operator)})
+		return c.plan(r.Context(), r, a, r.URL.Query(), operate.Request{By: cmp.Or(login(r), name, c.Operator)})
 	}
 }
 
 // plan does a dry run, and asks for confirmation if the action would change something.
-func (c *console) plan(ctx context.Context, r *http.Request, a action, request operate.Request) (view, error) {
-	query := r.URL.Query()
+func (c *console) plan(ctx context.Context, r *http.Request, a action, query url.Values, request operate.Request) (view, error) {
 	// Fix both bounds, so that later failures do not change the selection.
 	filter, err := filterOf(query)
 	if err == nil && !filter.Since.IsZero() {
@@ -162,7 +161,7 @@ func (c *console) apply(ctx context.Context, r *http.Request, a action) (view, e
 			return view{Form: a.form(r, query, request, counted)}, err
 		}
 		if countedBy(plan) != counted {
-			v, err := c.plan(ctx, r, a, request)
+			v, err := c.plan(ctx, r, a, query, request)
 			v.Notice = noticeChanged
 			return v, err
 		}
@@ -173,6 +172,8 @@ func (c *console) apply(ctx context.Context, r *http.Request, a action) (view, e
 		return view{Notice: noticeUnknown, Form: a.form(r, query, request, counted)}, err
 	case status == http.StatusBadRequest:
 		return view{Form: a.form(r, query, request, counted)}, err
+	case status == http.StatusConflict:
+		return c.askAgain(ctx, r, a, request), err
 	case err != nil:
 		return view{}, err
 	case result.Changed == 0 || !result.Until.IsZero():
@@ -182,4 +183,23 @@ func (c *console) apply(ctx context.Context, r *http.Request, a action) (view, e
 		return view{redirect: next}, nil
 	}
 	return view{redirect: "./"}, nil
+}
+
+// askAgain is the page of a refusal, which must not lose the typed reason. It has a form for the
+// target as it is now, if the action still applies or may soon.
+func (c *console) askAgain(ctx context.Context, r *http.Request, a action, request operate.Request) view {
+	query := r.URL.Query()
+	query.Del("revision")
+	query.Del("attempt")
+	if v, err := c.plan(ctx, r, a, query, request); err == nil && v.Form != nil {
+		v.Title = "" // the refusal's
+		return v
+	}
+	if a.kind == "skip" {
+		ref, _ := refOf(query)
+		if d, err := c.client.Show(ctx, ref); err == nil && !hasEnded(d.State) {
+			return view{Form: a.form(r, r.URL.Query(), request, "")}
+		}
+	}
+	return view{Notice: "Your reason was not stored: " + request.Reason}
 }

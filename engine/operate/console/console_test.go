@@ -88,7 +88,8 @@ func TestAccess(t *testing.T) {
 		{options: locked, header: bearer, host: "Queue.test:443", remote: far, status: 200},
 		{options: locked, header: basic, path: "retry-all", status: 200, text: `value="oncall"`},
 		{options: console.Options{Authenticate: func(*http.Request) (string, bool) { return "", false }}, status: 403},
-		{status: 200, text: "8 deliveries failed; ledger.entry in billing is blocked"}, // none of the above has acted
+		{status: 200, text: "<h1>8 deliveries failed</h1>"}, // none of the above has acted
+		{status: 200, text: "<li>ledger.entry in billing <b>is blocked by a retry</b></li>"},
 	} {
 		x.check(t, shop)
 	}

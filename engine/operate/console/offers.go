@@ -16,8 +16,8 @@ import (
 type offers struct {
 	Actions  []string
 	Refusals []string
-	// Revision is that of the delivery, if the actions are for one.
-	Revision string
+	// Links has the address of each action's form, if the actions are for one delivery.
+	Links map[string]string
 }
 
 // maxDryRun is how many matches a list tries a retry on. It would make a longer one slow.
@@ -27,6 +27,7 @@ const maxDryRun = 1000
 func (c *console) offersOfDelivery(ctx context.Context, d operate.Detail) (o offers, err error) {
 	var names []string
 	switch {
+	case d.State == operate.Succeeded:
 	case d.State == operate.Failed:
 		names = []string{"retry", "dismiss"}
 	case d.State.Retryable():
@@ -34,18 +35,23 @@ func (c *console) offersOfDelivery(ctx context.Context, d operate.Detail) (o off
 	case d.State == operate.Queued, d.State == operate.Retrying:
 		names = []string{"retry", "skip"}
 	case d.Head == d.EventID && d.State != operate.Pending,
-		d.OrderingKey != "" && d.State == operate.Pending && d.Attempt == 0: // behind its key's oldest
+		d.Error != nil, // it retries, and an attempt runs or has just ended
+		d.ByKey && d.State == operate.Pending && d.Attempt == 0: // behind its key's oldest
 		names = []string{"skip"}
 	}
-	target := url.Values{"group": {d.Group}, "event": {d.EventID}, "attempt": {strconv.Itoa(d.Attempt)}}
+	o.Links = map[string]string{}
 	for _, name := range names {
+		target := url.Values{"group": {d.Group}, "topic": {d.Topic}, "event": {d.EventID}}
+		if name != "skip" { // a skip is for the event, however often it fails meanwhile
+			target.Set("attempt", strconv.Itoa(d.Attempt))
+		}
 		result, err := actions[name].run(c.client, ctx, target, operate.Request{DryRun: true})
 		switch {
 		case err != nil && !errors.Is(err, operate.ErrRefused):
 			return o, err
 		case result.Changed > 0:
 			o.Actions = append(o.Actions, name)
-			o.Revision = result.Revision
+			o.Links[name] = address(name, target, []string{"revision", result.Revision})
 		case err != nil && d.DueAt.IsZero(): // nobody wonders why a due attempt needs no retry
 			reason := strings.TrimPrefix(err.Error(), operate.ErrRefused.Error()+": ")
 			o.Refusals = append(o.Refusals, "No "+name+" is possible: "+reason)

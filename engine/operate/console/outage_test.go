@@ -20,7 +20,7 @@ func TestRetryingDeliveriesAreFoundAndRetriedByTheirError(t *testing.T) {
 	atDesk(t, engine.SubscribeOptions{Unordered: true, RetryDelay: time.Hour}, func(d *desk) {
 		d.publish(operate.Retrying, 121, append(numbered("later: order %d got 503", 1000, 120), "later: disk full")...)
 		must(0, d.engine.Close(d.Context()))
-		d.has(d.get(""), "jobs in shop has 121 retrying deliveries")
+		d.has(d.get(""), "jobs in shop <b>has 121 retrying deliveries")
 		d.has(d.get("list?state=retrying&error=DISK&since=1h"), "Matches: <b>1</b>")
 		list := d.get(d.link(d.get("list?state=retrying"), "handler_error: later: order … got 503"))
 		d.has(list, "Matches: <b>120</b>", "Next page")
@@ -115,7 +115,7 @@ func TestAnOldFormDoesNotEndALaterPause(t *testing.T) {
 		must(d.client.Resume(d.Context(), scope, byOther))
 		must(d.client.Pause(d.Context(), scope, byOther))
 		d.has(d.submit(d.Context(), "resume", form), "Nothing was changed", "pause by other")
-		d.has(d.get(""), "jobs in shop is paused")
+		d.has(d.get(""), "jobs in shop <b>is paused")
 	})
 }
 

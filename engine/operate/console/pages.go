@@ -22,34 +22,26 @@ func (c *console) overview(r *http.Request) (view, error) {
 	return view{template: "overview", Title: headline(topics), Topics: topics}, nil
 }
 
-// headline counts the failures, and names each topic that is retrying, stuck or paused.
+// headline counts the failures, or else the troubled topics. A line for each of those follows it.
 func headline(topics []operate.TopicStatus) string {
-	failed := 0
-	var parts []string
+	failed, troubled := 0, 0
 	for _, t := range topics {
 		failed += t.Failed
-		name := opsformat.TopicName(t.Scope)
-		switch {
-		case t.Retrying == 0:
-		case !t.Blocked():
-			parts = append(parts, name+" "+opsformat.Retrying(t.Retrying))
-		case t.Stuck == "":
-			parts = append(parts, name+" is blocked by a retrying delivery")
-		}
-		if t.Stuck != "" {
-			parts = append(parts, name+" "+t.Stuck)
-		}
-		if t.Paused {
-			parts = append(parts, name+" is paused")
+		if opsformat.Trouble(t) != "" {
+			troubled++
 		}
 	}
-	title := opsformat.Deliveries(failed) + " failed"
-	if failed == 0 {
-		title = "No failed deliveries"
-	} else if failed >= operate.MaxCount {
-		title = "At least " + title
+	switch {
+	case failed >= operate.MaxCount:
+		return "At least " + opsformat.Deliveries(failed) + " failed"
+	case failed > 0:
+		return opsformat.Deliveries(failed) + " failed"
+	case troubled == 1:
+		return "1 topic needs attention"
+	case troubled > 1:
+		return fmt.Sprint(troubled, " topics need attention")
 	}
-	return strings.Join(append([]string{title}, parts...), "; ")
+	return "No failed deliveries"
 }
 
 func (c *console) list(r *http.Request) (v view, err error) {
@@ -59,10 +51,6 @@ func (c *console) list(r *http.Request) (v view, err error) {
 	v.Filter, v.Page, err = c.readPage(r.Context(), v.Query)
 	// The name of a group or a topic may end in a space, so it is first tried as it was typed.
 	if errors.Is(err, operate.ErrNotFound) && trim(v.Query, "group", "topic") {
-		v.Filter, v.Page, err = c.readPage(r.Context(), v.Query)
-	}
-	// So may a key, which is unknown if nothing matches.
-	if err == nil && len(v.Page.Deliveries) == 0 && !v.Query.Has("after") && trim(v.Query, "key") {
 		v.Filter, v.Page, err = c.readPage(r.Context(), v.Query)
 	}
 	if err == nil {
@@ -75,7 +63,16 @@ func (c *console) list(r *http.Request) (v view, err error) {
 	return v, err
 }
 
+// readPage also corrects the query's keys, so that the page's links have them as they are stored.
 func (c *console) readPage(ctx context.Context, query url.Values) (operate.Filter, operate.Page, error) {
+	for i, typed := range query["key"] {
+		key, err := opsformat.ResolveKey(ctx, c.client, scopeOf(query), typed)
+		if err != nil {
+			filter, _ := filterOf(query) // for the form
+			return filter, operate.Page{}, err
+		}
+		query["key"][i] = key
+	}
 	filter, err := filterOf(query)
 	if err != nil {
 		return filter, operate.Page{}, err
@@ -133,11 +130,15 @@ func (c *console) delivery(r *http.Request) (view, error) {
 		template: "delivery", Title: "Event " + d.EventID, Detail: d, EventID: d.EventID, Event: d.Event,
 		Refresh: nextLoad(r.URL.Query(), d),
 	}
-	if c.AllowActions {
+	v.Cause, v.Stuck, err = c.client.Standstill(r.Context(), d.Scope)
+	// Without a replica, an event that waits needs no action of its own.
+	if err == nil && c.AllowActions && (v.Cause != operate.NoReplica || hasEnded(d.State)) {
 		v.Offers, err = c.offersOfDelivery(r.Context(), d)
 	}
 	return v, err
 }
+
+func hasEnded(state operate.State) bool { return state.Retryable() || state == operate.Succeeded }
 
 const (
 	// maxLoads limits the loads of a page that follows a delivery. They are two seconds apart.
@@ -149,8 +150,7 @@ const (
 // nextLoad returns the address of the page's reload, or "" if no change is near.
 func nextLoad(query url.Values, d operate.Detail) string {
 	loads, _ := strconv.Atoi(query.Get("follow"))
-	ended := d.State.Retryable() || d.State == operate.Succeeded
-	if loads < 1 || loads >= maxLoads || ended || d.Paused || time.Until(d.DueAt) > soon {
+	if loads < 1 || loads >= maxLoads || hasEnded(d.State) || d.Paused || time.Until(d.DueAt) > soon {
 		return ""
 	}
 	return address("delivery", query, []string{"follow", strconv.Itoa(loads + 1)})

@@ -24,9 +24,19 @@ func filterOf(query url.Values) (operate.Filter, error) {
 	until, untilErr := opsformat.ParseTime(query.Get("until"), time.Now())
 	return operate.Filter{
 		Scope: scopeOf(query), State: cmp.Or(operate.State(query.Get("state")), operate.Failed),
-		OrderingKey: query.Get("key"), ErrorContains: query.Get("error"), ErrorKey: query.Get("like"),
+		OrderingKeys: keysOf(query), ErrorContains: query.Get("error"), ErrorKey: query.Get("like"),
 		Since: since, Until: until,
 	}, cmp.Or(sinceErr, untilErr)
+}
+
+// keysOf returns the selected ordering keys. A form sends an empty key for any, so the events
+// without a key have a parameter of their own.
+func keysOf(query url.Values) []string {
+	keys := slices.DeleteFunc(slices.Clone(query["key"]), func(key string) bool { return key == "" })
+	if query.Get("nokey") != "" {
+		keys = append(keys, "")
+	}
+	return keys
 }
 
 func refOf(query url.Values) (operate.Ref, error) {

@@ -36,6 +36,8 @@ type view struct {
 	Page    operate.Page
 	Summary operate.Summary
 	Detail  operate.Detail
+	Cause   operate.Cause // why the topic of Detail stands still
+	Stuck   string        // that in words
 	EventID string
 	Event   *operate.Event // nil if it has expired
 	Offers  offers
@@ -98,6 +100,23 @@ func (v view) With(page string, pairs ...string) string {
 
 func link(page string, pairs ...string) string { return address(page, url.Values{}, pairs) }
 
+// keyList links to the deliveries of one ordering key, which may be the empty one.
+func keyList(scope operate.Scope, key string, state operate.State) string {
+	pairs := []string{"group", scope.Group, "topic", scope.Topic, "state", string(state), "key", key}
+	if key == "" {
+		pairs = append(pairs, "nokey", "1")
+	}
+	return link("list", pairs...)
+}
+
+// holdup is why a topic's events wait, and the event at which they do.
+type holdup struct{ Text, EventID string }
+
+func holdupOf(t operate.TopicStatus) (h holdup) {
+	h.Text, h.EventID = opsformat.Holdup(t)
+	return h
+}
+
 func address(page string, query url.Values, pairs []string) string {
 	for pair := range slices.Chunk(pairs, 2) {
 		if pair[1] == "" {
@@ -113,19 +132,12 @@ func address(page string, query url.Values, pairs []string) string {
 type count struct {
 	State operate.State
 	N     int
-	// Listed is the state of the list to which it links.
-	Listed operate.State
 }
 
 func counts(t operate.TopicStatus) []count {
-	of := func(state operate.State, n int) count { return count{State: state, N: n, Listed: state} }
-	queued := of(operate.Queued, t.Queued)
-	if t.ByKey { // a delivery behind its key's oldest has no attempt, so its state is pending
-		queued.Listed = operate.Pending
-	}
 	return []count{
-		queued, of(operate.Running, t.Running), of(operate.Abandoned, t.Abandoned),
-		of(operate.Retrying, t.Retrying), of(operate.Failed, t.Failed), of(operate.Skipped, t.Skipped),
+		{operate.Queued, t.Queued}, {operate.Running, t.Running}, {operate.Abandoned, t.Abandoned},
+		{operate.Retrying, t.Retrying}, {operate.Failed, t.Failed}, {operate.Skipped, t.Skipped},
 	}
 }
 
@@ -133,9 +145,14 @@ var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"link": link, "contains": strings.Contains, "counts": counts, "states": operate.States,
 	"age": opsformat.Age, "count": opsformat.Count, "time": opsformat.Time, "json": opsformat.JSON,
 	"shorten": opsformat.Shorten, "deliveries": opsformat.Deliveries,
-	"cut":        func(text string) string { return opsformat.Shorten(shownPayload, text) },
-	"noDelivery": func() string { return opsformat.NoDelivery },
-	"latest":     func(all []operate.Action) []operate.Action { return all[max(0, len(all)-1):] },
+	"trouble": opsformat.Trouble, "topicName": opsformat.TopicName, "holdup": holdupOf, "ended": hasEnded,
+	"heldKeys": opsformat.HeldKeys, "keyList": keyList, "keysOf": keysOf,
+	"keyName":      func(key string) string { return cmp.Or(key, opsformat.NoKey) },
+	"holdsKey":     func() string { return opsformat.HoldsKey },
+	"startReplica": func() string { return opsformat.StartReplica },
+	"cut":          func(text string) string { return opsformat.Shorten(shownPayload, text) },
+	"noDelivery":   func() string { return opsformat.NoDelivery },
+	"latest":       func(all []operate.Action) []operate.Action { return all[max(0, len(all)-1):] },
 }).ParseFS(files, "pages.html"))
 
 // page builds a view. With an error, a view that names its template is shown under the message.

@@ -26,11 +26,11 @@ func TestATopicWithoutAGroupHasItsWarningAndNoLink(t *testing.T) {
 
 func TestHeldKeysLinkToTheirDeliveries(t *testing.T) {
 	row := overviewOf(t, operate.TopicStatus{
-		Scope: operate.Scope{Group: "shop", Topic: "jobs"}, ByKey: true, HeldKeys: []string{"", "<a"}, Queued: 3,
+		Scope: operate.Scope{Group: "shop", Topic: "jobs"}, ByKey: true, HeldKeys: []string{"", "<a"}, HeldKeyCount: 2, Queued: 3,
 	})
 	for _, part := range []string{
-		"ordered by key", `href="list?group=shop&amp;topic=jobs">(no key)</a>`,
-		`href="list?group=shop&amp;key=%3Ca&amp;topic=jobs">&lt;a</a>`, "state=pending",
+		"ordered by key", `href="list?group=shop&amp;nokey=1&amp;state=failed&amp;topic=jobs">(no key)</a>`,
+		`href="list?group=shop&amp;key=%3Ca&amp;state=failed&amp;topic=jobs">&lt;a</a>`, "state=queued",
 	} {
 		if !strings.Contains(row, part) {
 			t.Errorf("%q is missing from:\n%s", part, row)

@@ -64,6 +64,11 @@ func atDesk(t *testing.T, o engine.SubscribeOptions, test func(d *desk)) {
 			case event.Data == "hang":
 				<-release
 				return nil
+			case event.Data == "fine":
+				return nil
+			case event.Data == "slowly":
+				time.Sleep(30 * time.Millisecond)
+				return errors.New(event.Data)
 			case strings.HasPrefix(event.Data, "later"):
 				return errors.New(event.Data)
 			}
@@ -265,7 +270,7 @@ func TestTheHeadlineNamesAHungHandler(t *testing.T) {
 			bson.M{"$set": bson.M{"startedAt": time.Now().Add(-5 * time.Minute)}}))
 		must(d.database.Collection("orionjs.pulse.deliveries").UpdateMany(d.Context(), bson.M{},
 			bson.M{"$set": bson.M{"createdAt": time.Now().Add(-5 * time.Minute)}}))
-		d.has(d.get(""), "<h1>No failed deliveries; jobs in shop has a handler that has run for 5m")
+		d.has(d.get(""), "<li>jobs in shop <b>has a slow handler</b></li>", "It has a handler that has run for 5m")
 		page := d.get("delivery?event=" + id)
 		worker := must(d.client.Show(d.Context(), operate.Ref{EventID: id})).Attempts[0].Worker
 		d.has(page, "No skip is possible: attempt 1 is running", `Worker <span class="id">`+html.EscapeString(worker))
@@ -277,12 +282,12 @@ func TestTheHeadlineNamesATopicWithoutAReplica(t *testing.T) {
 	atDesk(t, failOnce, func(d *desk) {
 		id := d.fail("a")[0]
 		must(d.client.Retry(d.Context(), operate.Ref{EventID: id}, operate.Request{By: "other", Reason: "test"}))
-		d.has(d.get(""), "<h1>No failed deliveries; jobs in shop has 1 retrying delivery</h1>")
+		d.has(d.get(""), "<h1>1 topic needs attention</h1>", "<li>jobs in shop <b>has 1 retrying delivery</b></li>")
 		for _, field := range []string{"nextAttemptAt", "startedAt", "endedAt"} {
 			must(d.database.Collection("orionjs.pulse.history").UpdateMany(d.Context(), bson.M{field: bson.M{"$exists": true}},
 				bson.M{"$set": bson.M{field: time.Now().Add(-5 * time.Minute)}}))
 		}
-		d.has(d.get(""), "jobs in shop has no replica at work</h1>")
+		d.has(d.get(""), "<li>jobs in shop <b>has no replica at work</b></li>")
 		d.has(d.get("delivery?follow=1&event="+id), "follow=2")
 		d.lacks(d.get("delivery?follow=15&event="+id), "http-equiv")
 

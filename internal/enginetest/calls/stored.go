@@ -177,6 +177,9 @@ func (d delivery) matches(f operate.Filter, now time.Time) bool {
 	}
 	text := strings.ToLower(document.Text(failure, "message") + "\n" + document.Text(failure, "code"))
 	inState := d.state(now) == cmp.Or(f.State, operate.Failed) || (f.State == operate.Pending && isPending(d.stored))
+	if f.State == operate.Queued && document.Get(d.stored, "orderingKey") != nil { // also behind its key's head
+		inState = inState || d.state(now) == operate.Pending
+	}
 	return inState && selects(f.Scope, d.Scope) && strings.Contains(text, strings.ToLower(f.ErrorContains)) &&
 		!ended.Before(f.Since) && (f.Until.IsZero() || ended.Before(f.Until))
 }

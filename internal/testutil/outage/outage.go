@@ -22,6 +22,8 @@ var (
 	Mail = operate.Scope{Group: "mail", Topic: "order.placed"}
 	// Ledger is ordered. Its first event always fails, and blocks the others.
 	Ledger = operate.Scope{Group: "billing", Topic: "ledger.entry"}
+	// Payouts is ordered by key, and exists only after HoldKeys.
+	Payouts = operate.Scope{Group: "billing", Topic: "payout.due"}
 )
 
 // Orders is how many events each topic has.
@@ -117,6 +119,35 @@ func (s *Shop) publish(ctx context.Context) (err error) {
 		s.Entries, err = engine.NewTopic[order](Ledger.Topic).PublishAll(ctx, s.engines[0], messages)
 	}
 	return err
+}
+
+// HeldKeys is how many keys HoldKeys holds. One of them is that of the events without a key.
+const HeldKeys = 12
+
+// HoldKeys adds the topic Payouts. The first event of each key has failed, and a second one waits
+// behind it. A manual retry succeeds.
+func (s *Shop) HoldKeys(ctx context.Context) error {
+	topic, billing := engine.NewTopic[order](Payouts.Topic), s.engines[0]
+	_, err := topic.Subscribe(ctx, billing, engine.SubscribeOptions{OrderByKey: true}, func(_ context.Context, event engine.Event[order]) error {
+		if event.Attempt == 1 && event.Data.Number < firstOrder+HeldKeys {
+			return engine.Permanent(errors.New("the bank has refused the account"))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	messages := make([]engine.Message[order], 2*HeldKeys)
+	for i := range messages {
+		messages[i].Data = order{Number: firstOrder + i, Cents: 5000}
+		if account := i % HeldKeys; account > 0 {
+			messages[i].OrderingKey = fmt.Sprint("account-", account)
+		}
+	}
+	if _, err := topic.PublishAll(ctx, billing, messages); err != nil {
+		return err
+	}
+	return errors.Join(s.Await(ctx, Payouts, operate.Failed, HeldKeys), s.Await(ctx, Payouts, operate.Queued, HeldKeys))
 }
 
 func (s *Shop) awaitFailures(ctx context.Context) error {
