@@ -20,7 +20,7 @@ inputs:
     description: With "stress", the folder of the module, from the root of the workspace
     default: .
   gate-directory:
-    description: Without "stress", the folder of the module that has "file", from the root of the workspace
+    description: Without "stress", the folder that has "file", from the root of the workspace
     default: .
   report:
     description: The folder for the reports
@@ -31,10 +31,23 @@ inputs:
 runs:
   using: composite
   steps:
+    # A module that requires Fencepost has pinned its simrun. Any other project, with or without Go,
+    # gets that of the action. So does stress, which needs the Go release of Fencepost.
+    - name: Choose the module
+      id: module
+      shell: bash
+      env:
+        PACKAGES: ${{ inputs.stress }}
+        DIRECTORY: ${{ inputs.gate-directory }}
+      run: |
+        if [ -z "$PACKAGES" ] && grep -qs github.com/fencepost-sim/fencepost "$DIRECTORY/go.mod"; then
+          printf 'file=%s\npinned=true\n' "$DIRECTORY/go.mod"
+        else
+          printf 'file=%s\npinned=false\n' "$GITHUB_ACTION_PATH/go.mod"
+        fi >> "$GITHUB_OUTPUT"
     - uses: actions/setup-go@v7
       with:
-        # Stress needs the Go release of Fencepost, however old the module's own go line is.
-        go-version-file: ${{ inputs.stress != '' && format('{0}/go.mod', github.action_path) || format('{0}/go.mod', inputs.gate-directory) }}
+        go-version-file: ${{ steps.module.outputs.file }}
         cache: false
     # The key of setup-go is that of the repository's other jobs too. The first job to finish saves
     # it, so the build with the deterministic runtime would never be kept.
@@ -101,6 +114,7 @@ runs:
       shell: bash
       env:
         FILE: ${{ inputs.file }}
+        PINNED: ${{ steps.module.outputs.pinned }}
         DEPLOYED_FROM: ${{ inputs.deployed-from }}
         BASE_SHA: ${{ github.event.pull_request.base.sha }}
         DIRECTORY: ${{ inputs.gate-directory }}
@@ -124,7 +138,12 @@ runs:
           # The simrun of an earlier release has no such flag, and ignores the variable.
           export FENCEPOST_DEPLOYED_FROM=$DEPLOYED_FROM
         fi
-        go run github.com/fencepost-sim/fencepost/cmd/simrun gate "$FILE" --report "$REPORT"
+        if [ "$PINNED" = false ]; then
+          go -C "$GITHUB_ACTION_PATH" build -o "$RUNNER_TEMP/simrun" ./cmd/simrun
+          "$RUNNER_TEMP/simrun" gate "$FILE" --report "$REPORT"
+        else
+          go run github.com/fencepost-sim/fencepost/cmd/simrun gate "$FILE" --report "$REPORT"
+        fi
     - name: Summary
       if: always()
       shell: bash

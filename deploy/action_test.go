@@ -107,3 +107,33 @@ go() { echo "from $(git log -1 --format=%s "${FENCEPOST_DEPLOYED_FROM:-HEAD}")";
 		}
 	}
 }
+
+func TestTheActionRunsTheGateOfAProjectWithoutGo(t *testing.T) {
+	root, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const project = "echo 'scenarios: {names: no-faults}' > fencepost.yaml\n"
+	const outputs = ". \"$GITHUB_OUTPUT\" && test -f \"$file\" && PINNED=$pinned\n"
+	command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c",
+		project+script(t, "Choose the module")+outputs+script(t, "Check"))
+	command.Dir = t.TempDir()
+	command.Env = append(command.Environ(), "GITHUB_ACTION_PATH="+root, "RUNNER_TEMP="+t.TempDir(),
+		"GITHUB_OUTPUT="+filepath.Join(t.TempDir(), "output"), "PACKAGES=", "FILE=fencepost.yaml", "DIRECTORY=.", "REPORT=report")
+	if out, err := command.CombinedOutput(); err != nil || !strings.Contains(string(out), "GATE PASSED") {
+		t.Fatalf("%v:\n%s", err, out)
+	}
+}
+
+func TestTheActionKeepsTheSimrunThatAModuleHasPinned(t *testing.T) {
+	for module, want := range map[string]string{
+		"require github.com/fencepost-sim/fencepost v1.0.0": "file=./go.mod\npinned=true\n", "module shop": "file=/action/go.mod\npinned=false\n",
+	} {
+		command := exec.CommandContext(t.Context(), "bash", "-e", "-c", `echo "$MODULE" > go.mod`+"\n"+script(t, "Choose the module")+"cat output")
+		command.Dir = t.TempDir()
+		command.Env = append(command.Environ(), "MODULE="+module, "GITHUB_ACTION_PATH=/action", "GITHUB_OUTPUT=output", "PACKAGES=", "DIRECTORY=.")
+		if out, err := command.CombinedOutput(); err != nil || string(out) != want {
+			t.Errorf("%s: got %q, %v", module, out, err)
+		}
+	}
+}

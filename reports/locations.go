@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
@@ -55,6 +56,23 @@ func (v *Violation) location(folders searchPath) *Location {
 func (folders searchPath) locationOf(line finding.Line) Location {
 	file, _ := folders.fromRoot(line.File)
 	return Location{Function: line.Function, File: file, Line: line.Line}
+}
+
+// originOf returns a line for the violations of a result that have none: its Origin, or else the
+// start of a file that its command names, such as a worker's script, or of one that describes the
+// project.
+func (folders searchPath) originOf(r *Result) finding.Line {
+	if r.Origin.File != "" {
+		return finding.Line{File: r.Origin.File, Line: r.Origin.Line}
+	}
+	_, worker, _ := strings.Cut(r.Reproduce, "--worker")
+	words := strings.FieldsFunc(worker, func(c rune) bool { return strings.ContainsRune(` '"=`, c) })
+	for _, file := range append(words, "go.mod", "package.json") {
+		if _, ok := folders.fromRoot(file); ok && len(filepath.Ext(file)) > 1 {
+			return finding.Line{File: file, Line: 1}
+		}
+	}
+	return finding.Line{File: "README.md", Line: 1}
 }
 
 // fromRoot returns the path of a file from the root of the repository, and reports whether it is in

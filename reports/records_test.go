@@ -127,3 +127,28 @@ func TestMarkdownKeepsTheTextOfAReasonAndANote(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAlertWithoutALineNeedsNoGoModule(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, file := range []string{".git", "fencepost.yaml", "worker.mjs", "package.json"} {
+		if err := os.WriteFile(file, nil, 0o666); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hashes := map[string]bool{}
+	for want, result := range map[string]Result{
+		"fencepost.yaml": {Origin: Location{File: "fencepost.yaml", Line: 4}, Reproduce: "simrun table --worker=worker.mjs"},
+		"worker.mjs":     {Reproduce: "simrun table --worker 'node worker.mjs'"},
+		"package.json":   {Reproduce: "simrun table --worker 'npm start'"},
+	} {
+		result.Checks = []Check{{Name: "fencing", Violations: []Violation{{What: "a stale write"}}}}
+		alert := sarifResultOf(&result, &result.Checks[0], &result.Checks[0].Violations[0], 0, foldersToRoot())
+		if at := alert.Locations[0].Physical; at.Artifact.URI != want || at.Region.Line != max(1, result.Origin.Line) {
+			t.Errorf("the alert is at %+v, want %s", at, want)
+		}
+		hashes[alert.Fingerprints["primaryLocationLineHash"]] = true
+	}
+	if len(hashes) != 3 {
+		t.Errorf("GitHub cannot tell the alerts apart: %v", hashes)
+	}
+}

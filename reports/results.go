@@ -29,6 +29,8 @@ type Result struct {
 	Took time.Duration `json:"took,omitempty"`
 	// Note says what a reader must know, such as that a limit cut a search short.
 	Note string `json:"note,omitempty"`
+	// Remarks, if set, replace the note on a page, where each is a sentence of its own.
+	Remarks []string `json:"-"`
 	// OnlyNote says that the result has nothing but its note, which concerns a whole search. No
 	// format counts it, or lists it among the results.
 	OnlyNote bool `json:"-"`
@@ -47,6 +49,9 @@ type Result struct {
 	Reproduce string `json:"reproduce,omitempty"`
 	// Page is the file of its own page, if there is one beside the results.
 	Page string `json:"page,omitempty"`
+	// Origin is the line that asks for the result, such as an entry of the gate file. Code scanning
+	// shows a violation there if it has no line of its own.
+	Origin Location `json:"-"`
 	// Causes lists the causes of which the result is the best example. A format adds those
 	// of the violations that have none yet.
 	Causes []Cause `json:"causes,omitempty"`
@@ -76,6 +81,8 @@ type Check struct {
 // Violation is one failure of a check, with the context needed to understand it.
 type Violation struct {
 	What string `json:"what"`
+	// Harm, if set, says in a few words what the violation means for a service. It is the headline.
+	Harm string `json:"-"`
 	// Test, Invariant, Message, Seed and Locations are set for the failure of a simulated run. Test
 	// includes the subtest, and for the engine it names the run.
 	Test      string  `json:"test,omitempty"`

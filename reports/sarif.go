@@ -103,8 +103,7 @@ const (
 	sarifSchema = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 )
 
-// writeSARIF writes SARIF 2.1.0, which code scanning shows beside the source. A violation without
-// any line points at go.mod, because GitHub requires a location.
+// writeSARIF writes SARIF 2.1.0, which code scanning shows beside the source.
 func writeSARIF(out io.Writer, all report) error {
 	results := all.Results
 	run := sarifRun{
@@ -165,8 +164,8 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int, folders sear
 		text += "\nReproduce: " + v.Reproduce
 	}
 	lines := v.Lines
-	if len(lines) == 0 {
-		lines = []explore.Line{{File: "go.mod", Line: 1}}
+	if len(lines) == 0 { // GitHub requires a location
+		lines = []explore.Line{folders.originOf(r)}
 	}
 	// The fingerprint omits the step, so the same failure matches across runs.
 	place := cmp.Or(v.Finding, lines[0].File+"\x00"+lines[0].Function)
@@ -175,6 +174,10 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int, folders sear
 		RuleID: check.rule(), RuleIndex: rule, Level: "error", Message: messageOf(text),
 		Locations:    []sarifLocation{sarifLocationOf(*cmp.Or(v.location(folders), new(folders.locationOf(lines[0]))))},
 		Fingerprints: map[string]string{"fencepost/v1": hex.EncodeToString(sum[:16])},
+	}
+	if v.location(folders) == nil {
+		// GitHub reads only this key. It would hash the line, which all such alerts share.
+		result.Fingerprints["primaryLocationLineHash"] = hex.EncodeToString(sum[:8]) + ":1"
 	}
 	if v.IsMinor {
 		result.Level = "warning"

@@ -34,22 +34,12 @@ func (o *gateOptions) command() *cobra.Command {
 
 Each section of the file runs one command, and its keys are that command's
 flags. The last three sections check Fencepost's own engine.
-  tests       "simrun test": packages, budget, timeout, keep-going
-  stress      "simrun stress": packages, against, budget, timeout, margin,
-              faults, race, no-race, no-real-runs, short, run, skip, tags,
-              shuffle, seed
-  chaos       "simrun chaos": scenario, variant, duration, seed, workers,
-              worker, publish, load, database, uri-env, concurrency, mongodb,
-              known, ignore, unguarded, and the flags for calls
-  table       "simrun table" on real processes: mongodb, variant, worker,
-              publish, publisher, queue, workers, database, uri-env,
-              concurrency, single-faults, parallel, only, known, ignore,
-              real-time, unguarded, and the flags for calls
-  scenarios   "simrun --scenario": names, variants, runs, seed, schedule, guard
-  search      "simrun explore": strategy, runs, seed, depth, coverage, exercised
-  mutants     "simrun mutants": a list of names, or all. A mutant that can be
+` + gate.Help("tests", "simrun test") + gate.Help("stress", "simrun stress") + gate.Help("chaos", "simrun chaos") +
+			gate.Help("table", "simrun table") + gate.Help("scenarios", "simrun --scenario") + gate.Help("search", "simrun explore") +
+			`  mutants     "simrun mutants": a list of names, or all. A mutant that can be
               built only in a clone of Fencepost is skipped elsewhere
 
+A table runs real processes, so it needs worker or mongodb.
 The keys report and strict stand outside the sections. exercised is the minimum
 number of runs that exercise each invariant: one number, or a mapping like
 {all: 1, I3: 100}. A list of one value needs no brackets. The file may have

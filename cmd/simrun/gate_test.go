@@ -3,10 +3,12 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
+	"github.com/fencepost-sim/fencepost/internal/chaos"
 )
 
 func writeGateFile(t *testing.T, text string) string {
@@ -61,6 +63,8 @@ func TestGateFileInitAndValidation(t *testing.T) {
 		"search:\n  depth: 2\n  runs: x":                 "line 3: search.runs: ",
 		"search: {}\n\nsearch: {}":                       "line 3: search: already given in line 1",
 		"search: {runs: [1, 2]}":                         "write a single value",
+		"table:\n  allow: *.pay.example":                 `begins with * needs quotes, as in "*.pay.example"`,
+		"table:\n  ignore: [a, *_log]":                   `begins with * needs quotes, as in "*_log"`,
 		"search: &a [*a]":                                `write "key: value"`,
 		"search: {<<: {run: 1}}":                         `unknown merged keys ["run"]`,
 		"tests: {packages: [./...]}\nchaos: [{seed: x}]": "must be a whole number",
@@ -77,11 +81,39 @@ func TestEquivalentYAMLFormsAreAccepted(t *testing.T) {
 		"scenarios:\n  names: no-faults\n  runs: 2",
 		"\ufeff---\r\nscenarios:\r\n- names: ['no-faults'] # why\r\n  runs: \"2\"\r\nchaos:\r\n---\r\n",
 		"scenarios:\n- &one {names: [no-faults]}\n- <<: *one\n  seed: 2",
+		"scenarios:\n\u00a0\u00a0names:\u00a0no-faults\n  runs: 2",
 		"scenarios: [&one {names: no-faults}, *one]",
 		`{"scenarios": [{"names": ["no-faults"], "runs": 2}]}`,
 	} {
 		if exit, out, stderr := simrun("gate", writeGateFile(t, text)); exit != exitHolds || !strings.Contains(out, "in 2 runs") {
 			t.Errorf("%q: exit %d, %s%s", text, exit, out, stderr)
+		}
+	}
+}
+
+func TestAMockMayBeAMapping(t *testing.T) {
+	for _, mock := range []string{" pay.example=http://127.0.0.1:1", "\n    pay.example: http://127.0.0.1:1", " [pay.example: 'http://127.0.0.1:1']"} {
+		var got []string
+		commands := gateCommands
+		commands.Table = func(line []string) (*chaos.Table, error) {
+			got = line
+			return gateCommands.Table(line)
+		}
+		_, err := gate.Read(writeGateFile(t, "table:\n  worker: w\n  publisher: p\n  mock:"+mock), commands)
+		if err != nil || !slices.Contains(got, "pay.example=http://127.0.0.1:1") {
+			t.Errorf("%q: got %q, %v", mock, got, err)
+		}
+	}
+}
+
+func TestTheHelpOfTheGateListsEveryKey(t *testing.T) {
+	_, help, _ := simrun("help", "gate")
+	help = strings.Join(strings.Fields(help), " ")
+	for _, section := range []string{"tests", "stress", "chaos", "table", "scenarios", "search"} {
+		_, _, stderr := simrun("gate", writeGateFile(t, section+": {misspelt: 1}"))
+		_, keys, ok := strings.Cut(strings.Join(strings.Fields(stderr), " "), "the keys are ")
+		if !ok || !strings.Contains(help, keys) {
+			t.Errorf("the help lacks a key of %s: %s", section, stderr)
 		}
 	}
 }

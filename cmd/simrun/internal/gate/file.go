@@ -60,7 +60,7 @@ func Read(path string, commands Commands) (*Gate, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	r := reader{&Gate{}, commands}
+	r := reader{&Gate{path: path}, commands}
 	if err := r.read(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -82,12 +82,12 @@ func (r reader) read(text string) error {
 	add := func(name string, read func([]value) []step) {
 		if entries := file[name].items(); len(entries) > 0 {
 			if steps := read(entries); len(steps) > 0 {
-				r.stages = append(r.stages, stage{name, steps})
+				r.stages = append(r.stages, stage{name, file[name].line, steps})
 				return
 			}
 		}
 		if file[name].given {
-			empty = append(empty, stage{name, []step{r.skip(name)}})
+			empty = append(empty, stage{name, file[name].line, []step{r.skip(name)}})
 		}
 	}
 	add("scenarios", r.scenarios)
@@ -128,6 +128,9 @@ func parseEntry[T any](entry value, fields map[string]value, parse func([]string
 		if slices.Contains(repeatable, flag) {
 			values = fields[flag].items()
 		}
+		if flag == "mock" {
+			values = asAssignments(values)
+		}
 		for _, v := range values {
 			if text := v.text(); text != "" {
 				args, sources = append(args, "--"+flag, text), append(sources, v)
@@ -152,7 +155,7 @@ func parseEntry[T any](entry value, fields map[string]value, parse func([]string
 
 func (r reader) scenarios(entries []value) (steps []step) {
 	for _, entry := range entries {
-		fields := entry.fields("names", "variants", "runs", "seed", "schedule", "guard")
+		fields := entry.fields(sectionKeys["scenarios"]...)
 		names := fields["names"].items()
 		fields["variant"] = fields["variants"]
 		delete(fields, "names")
@@ -177,7 +180,7 @@ func (r reader) scenarios(entries []value) (steps []step) {
 
 func (r reader) searches(entries []value) (steps []step) {
 	for _, entry := range entries {
-		fields := entry.fields("strategy", "runs", "seed", "depth", "coverage", "exercised")
+		fields := entry.fields(sectionKeys["search"]...)
 		coverage := percentage(fields["coverage"])
 		if s := fields["strategy"].text(); coverage > 0 && (s == "crashes" || s == "exhaustive") {
 			fields["coverage"].fail("strategy %s does not measure it; use places, random, pct or coverage", s)
@@ -251,9 +254,7 @@ func (r reader) mutants(names []value) []step {
 func (r reader) chaos(entries []value) []step {
 	var runs []*chaos.Config
 	for _, entry := range entries {
-		fields := entry.fields("scenario", "variant", "duration", "seed", "workers", "worker", "publish",
-			"load", "database", "uri-env", "mongodb", "concurrency", "known", "ignore",
-			"url-env", "mock", "allow", "idempotency-header", "idempotency-field", "unguarded", "step-down")
+		fields := entry.fields(sectionKeys["chaos"]...)
 		runs = append(runs, parseEntry(entry, fields, r.parse.Chaos))
 	}
 	return []step{func(ctx context.Context) error { return r.runChaos(ctx, runs) }}
@@ -261,9 +262,7 @@ func (r reader) chaos(entries []value) []step {
 
 func (r reader) tables(entries []value) (steps []step) {
 	for i, entry := range entries {
-		fields := entry.fields("mongodb", "variant", "worker", "publish", "workers", "database", "uri-env",
-			"concurrency", "single-faults", "only", "publisher", "queue", "parallel", "known", "ignore",
-			"url-env", "mock", "allow", "idempotency-header", "idempotency-field", "unguarded", "real-time")
+		fields := entry.fields(sectionKeys["table"]...)
 		table := parseEntry(entry, fields, r.parse.Table)
 		steps = append(steps, func(ctx context.Context) error { return r.runTable(ctx, table, i+1) })
 	}
@@ -272,7 +271,7 @@ func (r reader) tables(entries []value) (steps []step) {
 
 func (r reader) tests(entries []value) (steps []step) {
 	for _, entry := range entries {
-		fields := entry.fields("packages", "budget", "timeout", "keep-going")
+		fields := entry.fields(sectionKeys["tests"]...)
 		suite := testSuite{budget: duration(fields["budget"]), timeout: duration(fields["timeout"])}
 		suite.keepGoing = boolean(fields["keep-going"])
 		for _, pattern := range fields["packages"].items() {

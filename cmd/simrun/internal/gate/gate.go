@@ -28,6 +28,7 @@ type Gate struct {
 	Report string // a folder; empty for no reports
 	Strict bool   // anything incomplete or skipped fails the gate
 
+	path     string
 	stages   []stage
 	stderr   io.Writer
 	findings campaign.Findings
@@ -38,6 +39,7 @@ type Gate struct {
 // stage is one section of the file.
 type stage struct {
 	name  string
+	line  int
 	steps []step
 }
 
@@ -51,6 +53,7 @@ func (g *Gate) Run(ctx context.Context, out, stderr io.Writer) (passed bool, err
 	}
 	if g.Strict {
 		strict := strictness(g.findings.Results)
+		strict.Origin = reports.Location{File: g.path, Line: 1}
 		g.findings.Results = append(g.findings.Results, strict)
 		printStage(out, "strict", []reports.Result{strict}, 0)
 	}
@@ -99,6 +102,9 @@ func (g *Gate) runStages(ctx context.Context, out io.Writer) (err error) {
 			} else if err != nil {
 				return fmt.Errorf("%s: %w", stage.name, err)
 			}
+		}
+		for i := before; i < len(g.findings.Results); i++ {
+			g.findings.Results[i].Origin = reports.Location{File: g.path, Line: stage.line}
 		}
 		printStage(out, stage.name, g.findings.Results[before:], time.Since(began))
 	}

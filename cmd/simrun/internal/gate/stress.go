@@ -13,8 +13,7 @@ import (
 func (r reader) stress(entries []value) []step {
 	var configs []*stress.Config
 	for _, entry := range entries {
-		fields := entry.fields("packages", "budget", "timeout", "margin", "faults", "race", "no-race", "no-real-runs",
-			"short", "run", "skip", "tags", "seed", "shuffle", "against")
+		fields := entry.fields(sectionKeys["stress"]...)
 		var packages []string
 		for _, pattern := range fields["packages"].items() {
 			packages = append(packages, pattern.text())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -37,15 +38,52 @@ func (v value) child(node *yaml.Node, name string) value {
 	return child
 }
 
+var (
+	// layout matches a line up to its value. Text from a web page can have no-break spaces there,
+	// which YAML takes for letters.
+	layout = regexp.MustCompile(`(?m)^[ \x{a0}]*(-[ \x{a0}]+)?([\w-]+:[ \x{a0}]+)?`)
+	// asterisk matches a value that begins with one, which YAML takes for an alias.
+	asterisk = regexp.MustCompile(`(?m)^[^#\n]*?(?:[:-] |[\[,]) *(\*[^\s,\]}]*)`)
+)
+
+// adviceFor names the likely cause of a syntax error.
+func adviceFor(text string, err error) string {
+	if strings.Contains(err.Error(), "unknown anchor") || strings.Contains(err.Error(), "alphabetic or numeric") {
+		for _, match := range asterisk.FindAllStringSubmatch(text, -1) {
+			if value := match[1]; value == "*" || !strings.Contains(text, "&"+value[1:]) {
+				return fmt.Sprintf("a value that begins with * needs quotes, as in %q", value)
+			}
+		}
+	}
+	return "indent with spaces, and quote values that contain : or {"
+}
+
+// asAssignments replaces each mapping among the values by a value KEY=VALUE for each of its keys.
+func asAssignments(values []value) (all []value) {
+	for _, v := range values {
+		if v.node.Kind != yaml.MappingNode {
+			all = append(all, v)
+			continue
+		}
+		for pair := range slices.Chunk(v.node.Content, 2) {
+			assigned := v.child(pair[1], v.name+"."+pair[0].Value)
+			assigned.node = &yaml.Node{Kind: yaml.ScalarNode, Value: pair[0].Value + "=" + assigned.text()}
+			all = append(all, assigned)
+		}
+	}
+	return all
+}
+
 // parseYAML returns the one document of the text.
 func parseYAML(text string) (root value, err error) {
 	root.err = new(error)
+	text = layout.ReplaceAllStringFunc(text, strings.NewReplacer("\u00a0", " ").Replace)
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var document yaml.Node
 		if err := decoder.Decode(&document); err == io.EOF {
 			return root, nil
 		} else if err != nil {
-			return root, fmt.Errorf("%w; indent with spaces, and quote values that contain : or {", err)
+			return root, fmt.Errorf("%w; %s", err, adviceFor(text, err))
 		}
 		switch next := root.child(document.Content[0], ""); {
 		case root.node == nil:
