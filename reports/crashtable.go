@@ -19,6 +19,16 @@ type CrashTable = crashtable.Table
 type TestTable struct {
 	Test  string     `json:"test"`
 	Table CrashTable `json:"table"`
+	// Runs has what the overview shows for the rows of a table of real processes.
+	Runs []RowRun `json:"-"`
+}
+
+// RowRun is the run behind a row of a crash table.
+type RowRun struct {
+	Window string
+	// Page is the file of its page. A run without one has its Timeline in the overview, as text.
+	Page, Timeline string
+	Reproduce      string
 }
 
 // WriteEngineTable writes the results of the table's runs, a page for each, and an index.html that

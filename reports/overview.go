@@ -1,11 +1,13 @@
 package reports
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"html/template"
 	"io"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -28,7 +30,7 @@ type overview struct {
 	// Table is the engine's crash table, if each row has a page that is named after its scenario.
 	Table *CrashTable
 	// RealTables has the crash tables of real processes.
-	RealTables []TestTable
+	RealTables []realTable
 
 	Rows        []matrixRow
 	Recovery    []bucket
@@ -37,6 +39,44 @@ type overview struct {
 	Branches    []coverageRow
 	Struck      []coverageRow
 }
+
+// realTable is a crash table of real processes.
+type realTable struct {
+	TestTable
+	// Links has the address of each row's timeline, by its window.
+	Links map[string]string
+	// Timelines are those that have no page.
+	Timelines []inlineRun
+}
+
+// Parts splits the name of a column, such as a URL, where its heading may wrap.
+func (realTable) Parts(column string) []string { return columnPart.FindAllString(column, -1) }
+
+var columnPart = regexp.MustCompile(`[^./]*[./]|[^./]+`)
+
+// inlineRun is a run that the overview itself shows.
+type inlineRun struct {
+	RowRun
+	ID string
+}
+
+func (o *overview) addRealTables(tables []TestTable) {
+	for _, table := range tables {
+		shown := realTable{TestTable: table, Links: map[string]string{}}
+		for i, run := range table.Runs {
+			shown.Links[run.Window] = run.Page
+			if run.Page == "" {
+				id := fmt.Sprintf("run-%d-%d", len(o.RealTables)+1, i+1)
+				shown.Links[run.Window] = "#" + id
+				shown.Timelines = append(shown.Timelines, inlineRun{run, id})
+			}
+		}
+		o.RealTables = append(o.RealTables, shown)
+	}
+}
+
+// ListsRuns reports whether the results are saved runs, whose list is the way to their pages.
+func (o *overview) ListsRuns() bool { return len(o.Kinds) == 1 && o.Kinds[0].Kind == "run" }
 
 // kindOfResults summarizes the results of one kind.
 type kindOfResults struct {
@@ -86,12 +126,13 @@ func overviewOf(all report) *overview {
 		counts[results[i].Status()]++
 		o.count(&results[i])
 		if results[i].IsRow {
-			o.RealTables = append(o.RealTables, results[i].CrashTables...)
+			o.addRealTables(results[i].CrashTables)
 		}
 		o.Runs, failed = o.Runs+results[i].Runs, failed+results[i].Failed
 		for _, check := range results[i].Checks {
 			unlisted := check.Unlisted
 			for _, v := range check.Violations {
+				v.Page = cmp.Or(v.Page, results[i].Page)
 				if !v.isToldByCause() {
 					o.add(check, v, results[i].Name).Times += unlisted
 					unlisted = 0
@@ -112,13 +153,13 @@ func overviewOf(all report) *overview {
 		o.Status, o.Verdict = Violated, page.Plural(failures, "check")+" violated"
 		o.Headline = o.Verdict
 		if len(o.Groups) > 0 { // a caller may pass results without their causes
-			o.Headline = fmt.Sprintf("%s: %s", o.Groups[0].First, page.SentenceOf(shorten(withoutLocation(&o.Groups[0].Violation))))
+			o.Headline = o.Groups[0].headline()
 		}
 	case counts[Skipped] > 0:
 		o.Status, o.Verdict = Skipped, fmt.Sprintf("%d skipped", counts[Skipped])
 		o.Headline = fmt.Sprintf("%d of %d were not checked; nothing else was violated.", counts[Skipped], len(results))
 	}
-	if o.Status != Violated {
+	if o.Status != Violated || len(o.RealTables) > 0 {
 		o.Unchecked = Unchecked(results...)
 	}
 	return o
@@ -191,6 +232,14 @@ func (o *overview) add(check Check, v Violation, name string) *violationGroup {
 		group.Name = name
 	}
 	return group
+}
+
+// headline describes the group's example.
+func (g violationGroup) headline() string {
+	if g.Violation.Harm != "" {
+		return page.SentenceOf(g.Violation.Harm)
+	}
+	return g.First + ": " + page.SentenceOf(shorten(withoutLocation(&g.Violation)))
 }
 
 // Cause is the title of the cause of the group's example, or "".

@@ -31,6 +31,8 @@ type Page struct {
 	Table *CrashTable
 	// HasIndex says that the page lies beside an index.html, to which it links.
 	HasIndex bool
+	// Mutant names the bug that is planted in the run, if any.
+	Mutant string
 }
 
 // PageOf returns the page of a run and its result from Checked. bug is the mutant planted in it.
@@ -123,6 +125,12 @@ func (p *Page) Write(out io.Writer) error {
 		if p.Result.Status() == Holds {
 			core.Account = accountOf(p.Run, p.Result.Checks, core.Sentences)
 		}
+	}
+	for _, remark := range p.Result.Remarks {
+		core.Lede = strings.TrimSpace(core.Lede + " " + page.SentenceOf(remark))
+	}
+	if p.Mutant != "" {
+		core.Title += " with the mutant " + p.Mutant
 	}
 	if p.Failure != nil {
 		v := p.Failure.Violation

@@ -160,6 +160,7 @@ func (s *Sweep) WriteFiles(folder string, results []Result, found []Found) error
 		name := fmt.Sprintf("found-%s-%s.html", id, f.Outcome.Journal.Hash()[:8])
 		p := PageOfFailure(strings.TrimSpace("found in "+f.Name), f)
 		p.HasIndex = true
+		p.Mutant = s.Mutant.Name
 		if err := writeFile(filepath.Join(folder, name), p.Write); err != nil {
 			return err
 		}
@@ -249,6 +250,7 @@ func (e example) write(folder, name string) error {
 	}
 	p := PageOf(run, bug, Checked(run, bug))
 	p.HasIndex = true
+	p.Mutant = e.mutant.Name
 	return writeFile(filepath.Join(folder, name), p.Write)
 }
 

@@ -215,7 +215,7 @@ func work(_ *cobra.Command, args []string) error {
 // rerunCommand returns a subcommand's line, with secrets redacted.
 func rerunCommand(name string, line []string) string {
 	args := []string{name}
-	for _, word := range line {
+	for _, word := range withoutFlag(line, "report") { // the command is shown in that report
 		if flag, uri, _ := strings.Cut(word, "="); strings.TrimLeft(flag, "-") == "mongodb" && uri != "" {
 			word = flag + "=" + redact.URI(uri)
 		} else if strings.HasPrefix(word, "mongodb") {

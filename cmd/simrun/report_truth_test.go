@@ -45,6 +45,7 @@ func TestTheReportOfAMutantsSearchAgreesWithTheTerminal(t *testing.T) {
 		if command == nil || !strings.Contains(page, `href="index.html"`) {
 			t.Fatalf("%s lacks its command, or the link to its index", path)
 		}
+		wantParts(t, page, "with the mutant failure-as-success")
 		exit, out, stderr := simrun(strings.Fields(html.UnescapeString(command[1]))...)
 		if fails := strings.Contains(page, `<body class="violated"`); fails != (exit == exitViolated) || stderr != "" {
 			t.Errorf("%s: exit %d, %s\n%s", command[1], exit, stderr, out)
@@ -63,6 +64,12 @@ func TestTheReportOfAMutantsSearchAgreesWithTheTerminal(t *testing.T) {
 	for _, file := range files {
 		wantPageLeadsWithItsViolation(t, file)
 	}
+
+	simrun("report", saved)
+	name := strings.TrimSuffix(filepath.Base(files[0]), ".txt") + ".html"
+	wantParts(t, readFile(t, filepath.Join(saved, "index.html")), "The mutant failure-as-success is killed",
+		`<details open><summary>All results`, `href="`+name+`"`, `.html">Show the run</a>`)
+	wantParts(t, readFile(t, filepath.Join(saved, name)), "with the mutant failure-as-success")
 }
 
 // wantPageLeadsWithItsViolation checks a saved run under a name that does not have its invariant.

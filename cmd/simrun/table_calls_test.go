@@ -273,7 +273,7 @@ func TestAGateShowsEachRowAndNoSecret(t *testing.T) {
 				wantParts(t, junit, "| charging with xxxxx", "POST pay.example/charges: 200", "update jobs (status)")
 				wantInOrder(t, readFile(t, filepath.Join(folder, "index.html")), "fix: an idempotency key", "accept: --known")
 			}
-			wantParts(t, readFile(t, filepath.Join(folder, "index.html")), `<th scope="row">crash-after-side-effect</th>`)
+			wantParts(t, readFile(t, filepath.Join(folder, "index.html")), `">crash-after-side-effect</a></th>`)
 			files, _ := filepath.Glob(filepath.Join(folder, "*.*"))
 			for _, file := range files {
 				out += readFile(t, file)

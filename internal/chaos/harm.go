@@ -85,6 +85,10 @@ func explain(result *reports.Result, round *player.Round, window string) {
 				v.What = harm + ": " + v.What
 			}
 			v.What = redact.Known(v.What)
+			v.Harm = harm
+			if ofData {
+				v.Harm += ": " + subject
+			}
 			if fix := fixOf(key, subject, round); fix != "" {
 				v.Story += "\nfix: " + fix
 			}

@@ -52,6 +52,7 @@ func (t *TableReport) print(out io.Writer) error {
 	if len(notChecked) > 0 {
 		fmt.Fprintf(out, "These rows were not checked: %s.\n", strings.Join(notChecked, ", "))
 	}
+	t.limits = all.limits()
 	all.printRemarks(out, results...)
 	if len(t.guarantees) > 0 {
 		fmt.Fprintf(out, "\n%s.\n", inert.Text(strings.Join(t.guarantees, ".\n")))

@@ -62,8 +62,16 @@ func (r *Report) Holds() bool { return r.Result.Status() == reports.Holds }
 
 // Write writes the result and the pages. The page of a scenario replaces the overview.
 func (r *Report) Write(dir string) error {
-	if err := reports.WriteFiles(dir, []reports.Result{r.Result}); err != nil {
+	result := r.Result
+	result.Remarks = r.limits()
+	if result.Note != "" {
+		result.Remarks = append(result.Remarks, result.Note)
+	}
+	if err := reports.WriteFiles(dir, []reports.Result{result}); err != nil {
 		return err
+	}
+	for _, p := range r.Pages {
+		p.page.Result.Remarks = result.Remarks
 	}
 	return WritePages(dir, r.Pages)
 }
@@ -83,9 +91,10 @@ func WritePages(dir string, pages []Page) error {
 	return nil
 }
 
-// PrefixPages prepares the report for a shared directory. Only a failed run keeps its pages.
+// PrefixPages prepares the report for a shared directory. Only a row or a failed run keeps its
+// pages.
 func (r *Report) PrefixPages(prefix string) {
-	if !r.Result.Fails() {
+	if !r.Result.Fails() && r.window == "" {
 		r.Pages = nil
 	}
 	for i := range r.Pages {
@@ -217,17 +226,25 @@ func (r *Report) conclude(out io.Writer) error {
 	return err
 }
 
+// limits returns a sentence, without its full stop, for each thing that the run could not observe.
+func (r *Report) limits() (all []string) {
+	if r.stall > 0 {
+		all = append(all, fmt.Sprintf("The machine or the database stalled for up to %v. "+
+			"Timing checks are relaxed around a stall", r.stall.Round(time.Millisecond)))
+	}
+	if r.ofService && !r.sawHandlers && !r.isForeign {
+		all = append(all, "Handlers were not judged: "+invisibleHandlers)
+	}
+	return all
+}
+
 // printRemarks says what limits the verdict on the results.
 func (r *Report) printRemarks(out io.Writer, results ...reports.Result) {
-	if r.stall > 0 {
-		fmt.Fprintf(out, "The machine or the database stalled for up to %v. "+
-			"Timing checks are relaxed around a stall.\n", r.stall.Round(time.Millisecond))
+	for _, limit := range r.limits() {
+		fmt.Fprintf(out, "%s.\n", limit)
 	}
 	if r.Result.Note != "" {
 		fmt.Fprintf(out, "Warning: %s.\n", r.Result.Note)
-	}
-	if r.ofService && !r.sawHandlers && !r.isForeign {
-		fmt.Fprintf(out, "Handlers were not judged: %s.\n", invisibleHandlers)
 	}
 	if unchecked := reports.Unchecked(results...); unchecked != "" {
 		fmt.Fprintln(out, unchecked)

@@ -43,6 +43,7 @@ type TableReport struct {
 	guarantees []string // a line for each
 	scope      []string // see service.scope
 	provisos   []string // see Config.provisos
+	limits     []string // of all rows; see Report.limits
 }
 
 // Holds is false after a violation, and if a row is inconclusive.
@@ -50,7 +51,7 @@ func (t *TableReport) Holds() bool {
 	return !slices.ContainsFunc(t.Reports, func(r *Report) bool { return r.Result.Fails() })
 }
 
-// Files returns the results, of which the first has the tables, and the pages of the failed runs.
+// Files returns the results, of which the first has the tables, and the pages of the rows.
 // Call it once: it puts the prefix before the name of each page.
 func (t *TableReport) Files(prefix string) (results []reports.Result, pages []Page) {
 	for i, r := range t.Reports {
@@ -59,10 +60,11 @@ func (t *TableReport) Files(prefix string) (results []reports.Result, pages []Pa
 		pages = append(pages, r.Pages...)
 	}
 	for _, table := range t.Tables {
-		results[0].CrashTables = append(results[0].CrashTables, reports.TestTable{Test: "the " + table.Title, Table: table})
+		results[0].CrashTables = append(results[0].CrashTables, t.withRuns(table))
 	}
-	notes := slices.DeleteFunc(slices.Concat(t.guarantees, t.provisos, t.scope, []string{results[0].Note}), func(note string) bool { return note == "" })
+	notes := slices.DeleteFunc(slices.Concat(t.guarantees, t.provisos, t.scope, t.limits, []string{results[0].Note}), func(note string) bool { return note == "" })
 	results[0].Note = strings.Join(notes, "; ")
+	results[0].Remarks = notes
 	return results, pages
 }
 

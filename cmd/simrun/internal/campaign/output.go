@@ -65,13 +65,14 @@ func reportRun(folder string, run *scenarios.Run, mutant *mutants.Mutant, violat
 	}
 	bug := BugOf(mutant)
 	result := reports.Checked(run, bug)
+	page := reports.PageOf(run, bug, result)
 	if mutant != nil {
+		page.Mutant = mutant.Name
 		result.Name = fmt.Sprintf("mutant %s (%s)", mutant.Name, mutant.What)
 	}
 	if err := reports.WriteFiles(folder, []reports.Result{result}); err != nil {
 		return err
 	}
-	page := reports.PageOf(run, bug, result)
 	page.LeadWith(violation)
 	return writeFile(filepath.Join(folder, "index.html"), page.Write)
 }

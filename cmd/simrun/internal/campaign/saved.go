@@ -31,6 +31,7 @@ func Pages(path string, mutant *mutants.Mutant) (http.Handler, error) {
 	}
 	run, bug := saved.shown, BugOf(saved.mutant)
 	ofRun := reports.PageOf(run, bug, reports.Checked(run, bug))
+	ofRun.Mutant = reported(saved.mutant).Name
 	ofRun.LeadWith(saved.file.Violation)
 	var page bytes.Buffer
 	if err := ofRun.Write(&page); err != nil {
@@ -58,6 +59,7 @@ func ReportSaved(folders []string, to string, mutant *mutants.Mutant, out io.Wri
 	}
 	seen := &reports.Sweep{}
 	taken := map[string]bool{"index": true}
+	planted := map[string]bool{} // the mutants of the runs, with "" for none
 	var results []reports.Result
 	for _, path := range paths {
 		name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
@@ -73,10 +75,17 @@ func ReportSaved(folders []string, to string, mutant *mutants.Mutant, out io.Wri
 		page := reports.PageOf(run, bug, result)
 		page.LeadWith(saved.file.Violation)
 		page.HasIndex = true
+		page.Mutant = reported(saved.mutant).Name
+		planted[page.Mutant] = true
 		if err := writeFile(filepath.Join(to, result.Page), page.Write); err != nil {
 			return false, err
 		}
 		results = append(results, result)
+	}
+	if len(planted) == 1 {
+		for name := range planted {
+			seen.Mutant.Name = name
+		}
 	}
 	if err := seen.WriteFiles(to, results, nil); err != nil {
 		return false, err
