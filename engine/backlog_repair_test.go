@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -52,6 +53,30 @@ func TestANewReplicaRepairsAtOnceWhateverTheBacklog(t *testing.T) {
 		if pages := sent[protocol.ReconcileScan]; pages > 10 {
 			s.Errorf("it has read %d pages of deliveries", pages)
 		}
+	})
+}
+
+// outrun sends each end of a delivery twice, as if another replica had been faster and then died.
+type outrun struct{ store.Store }
+
+func (s outrun) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+	if c.Point == protocol.DeliverySucceed {
+		if _, err := s.Store.Run(ctx, c); err != nil {
+			return store.Reply{}, err
+		}
+	}
+	return s.Store.Run(ctx, c)
+}
+
+func TestARepairThatAnotherReplicaBeginsIsFinished(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		s.leaveHalfDone(2000)
+		s.wait(time.Minute)
+		options := quietly("billing")
+		options.Store = outrun{s.store()}
+		_, seen := s.join(options, keyOrdered)
+		s.wait(time.Second)
+		s.want("handled", seen.list(), "a21")
 	})
 }
 

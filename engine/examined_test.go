@@ -276,6 +276,18 @@ func TestTheCollectorExaminesAtMostThreeDocumentsForEachThatItDeletes(t *testing
 	}
 }
 
+func TestStatusExaminesAtMostThreeDocumentsForADelayedEvent(t *testing.T) {
+	long.Only(t)
+	p, n := newProfiled(t), *examinedEvents
+	eng, _ := p.join(quietly("billing"), concurrent)
+	p.publishAll(eng, slices.Repeat([]engine.Message[string]{inAnHour}, n)...)
+	p.await("history", bson.M{}, n)
+	p.check(eng.Close(p.ctx))
+	if steps, total := p.profile(func() { p.statusOf("billing") }); total < n || total > 3*n {
+		t.Errorf("%d documents are examined for %d events: %v", total, n, steps)
+	}
+}
+
 func TestAnEventCostsAboutTheSameWithFewAndWithManyKeys(t *testing.T) {
 	long.Only(t)
 	n := *examinedEvents

@@ -120,7 +120,7 @@ func TestAFailureHoldsOnlyItsKeyUntilAnOperatorActs(t *testing.T) {
 	for action, want := range map[string]string{"retry": "[a:[a1 a2 a3] b:[b1 b2]]", "dismiss": "[a:[a2 a3] b:[b1 b2]]"} {
 		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 			eng, ledger, ids := s.holdKey(time.Second)
-			s.want("the keys in Health", s.wantStuck(eng, "holds the ordering keys").HeldKeys, "[a]")
+			s.want("the keys in Health", s.wantStuck(eng, `holds ordering keys until their failed events are retried or dismissed, such as "a"`).HeldKeys, "[a]")
 			s.want("the keys in status", s.statusOf("billing").HeldKeys, "[a]")
 			act := s.operator().Retry
 			if action == "dismiss" {

@@ -3,6 +3,7 @@ package properties_test
 import (
 	"flag"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +17,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim"
 )
 
 // What all tests of the engine share: how much they search, and how they report a failure.
@@ -91,8 +91,8 @@ func runToFirstViolation(c explore.Case, watcher scenarios.Bug) (*scenarios.Run,
 	if err != nil || run.Journal.Events[len(run.Journal.Events)-1].Time < firstLook {
 		return run, err
 	}
-	// A handler that takes longer keeps its process from closing, which is no fault of the engine.
-	if run.Journal.Ended() != sim.EndedCloseLimit && len(properties.Violations(run.Journal)) > 0 {
+	// The workload may be in the middle of a handler or a transaction, so its closing is not judged.
+	if slices.ContainsFunc(properties.Violations(run.Journal), func(v properties.Violation) bool { return !strings.HasPrefix(v.Property, "I13 ") }) {
 		return run, nil
 	}
 	return c.Run(watcher)

@@ -46,6 +46,9 @@ func namesOf(j *journal.Journal) *names {
 }
 
 func (n *names) observe(write *journal.Write) {
+	if page.KindOf(write.Collection) == "coordination" { // so the first attempt's token is T1
+		n.number(document.Text(write.Document, "lockToken"), "C")
+	}
 	for _, token := range tokens {
 		n.number(document.Text(write.Document, token.field), token.letter)
 	}

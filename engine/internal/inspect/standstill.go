@@ -3,6 +3,7 @@ package inspect
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -62,7 +63,8 @@ func CheckTopic(read Read, c *lifecycle.Commands, topic string, byKey bool) (Sta
 		return t.result, nil
 	}
 	if len(t.Failed) > 0 && t.isOld(t.Failed[0].UpdatedAt) {
-		t.report(HeldKey, lifecycle.Head{}, "holds the ordering keys %.100q, until their failed events are retried or dismissed", t.result.HeldKeys)
+		keys := lifecycle.Map(t.result.HeldKeys, func(key string) string { return fmt.Sprintf("%.100q", key) })
+		t.report(HeldKey, lifecycle.Head{}, "holds ordering keys until their failed events are retried or dismissed, such as %s", strings.Join(keys, ", "))
 	}
 	if !t.isOld(t.ResumedAt) {
 		return t.result, nil

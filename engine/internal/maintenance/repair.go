@@ -152,6 +152,9 @@ func (m *Maintenance) repair(ctx context.Context, delivery lifecycle.Delivery, a
 	case success >= 0:
 		missing = "end after success"
 		repaired, err = m.AfterSuccess(ctx, attempts[success])
+		if !repaired && err == nil { // whoever was faster may die, and this change is not read again
+			err = m.Promote(ctx, []lifecycle.Delivery{delivery})
+		}
 	case attempts[len(attempts)-1].Status == lifecycle.Error:
 		missing = "what follows an error"
 		repaired, err = m.AfterFailure(ctx, delivery, attempts[len(attempts)-1])
