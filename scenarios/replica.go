@@ -86,6 +86,9 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 	if r.number > 0 {
 		options.EventRetention = cmp.Or(r.LongerRetention, options.EventRetention)
 	}
+	if r.number%2 == 1 {
+		options.PollInterval = cmp.Or(r.SecondPoll, options.PollInterval)
+	}
 	if r.Mixed && r.number%2 == 1 {
 		options.LockTimeout /= 3
 	}

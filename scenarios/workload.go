@@ -87,6 +87,8 @@ type Workload struct {
 	// ClientTimeout limits each database command, unless it goes through the driver, whose timers
 	// are real. Default: none; in a Scenario, RecommendedTimeout.
 	ClientTimeout time.Duration
+	// SecondPoll is the PollInterval of every second replica. Default: that of the others.
+	SecondPoll time.Duration
 	// Mixed gives every second replica a third of the LockTimeout, as in the middle of a rollout.
 	Mixed bool
 	// LongerRetention is the EventRetention of every replica but the first, with the same Version.

@@ -361,6 +361,40 @@ var decisiveRuns = []decisiveRun{
 			"crash process=any point=handler.start position=after occurrence=4 span=1s",
 		},
 	},
+	{
+		why: "of two new groups, one proposes its start after the other has subscribed",
+		workload: scenarios.Workload{
+			Groups: 3, DefaultStart: true, LaterGroupsAt: 16 * time.Minute, PollInterval: time.Minute, PublishAt: 958 * time.Second,
+			CloseAt: 20 * time.Minute, Topics: topics{{Events: 12, Pause: time.Second}},
+		},
+		faults: []string{
+			"stall process=audit-worker-1 point=subscription.start position=before span=6s",
+			"stall process=shipping-worker-1 point=subscription.start position=before span=1s",
+		},
+	},
+	{
+		why: "a replica checks the changes of its own topic, while another topic's replica is down",
+		workload: scenarios.Workload{Replicas: 2, Partial: true, ReconcileBatch: 1, Topics: topics{
+			{Name: "a", Events: 64, Together: 8, Pause: 2 * time.Second, Delay: 5 * time.Minute, DelayAll: true, Options: options{Unordered: true}},
+			{Name: "b", Events: 48, Together: 8, Pause: 2 * time.Second, Delay: 5 * time.Minute, DelayAll: true, Options: options{Unordered: true}},
+		}},
+		faults: []string{"crash process=any point=delivery.create position=after occurrence=6 span=20s"},
+	},
+	{
+		why:      "a skipped head is retried before the command that dequeues it arrives",
+		workload: scenarios.Workload{CloseAt: 2 * time.Minute, Topics: topics{{Events: 2, Together: 2, OrderingKeys: 1, Options: options{OrderByKey: true}}}},
+		faults: []string{
+			"skip-event process=worker-1 point=attempt.create position=before span=4s",
+			"late-command process=worker-1 point=key.dequeue position=before span=15s",
+		},
+	},
+	{
+		why: "a group is taken over while one of its replicas polls seldom",
+		workload: scenarios.Workload{Replicas: 2, SecondPoll: 30 * time.Second, ReplaceAt: 5 * time.Second, Topics: topics{
+			{Name: "a", Events: 6, Pause: time.Second, Options: options{Unordered: true}},
+			{Name: "b", Events: 6, Pause: time.Second, Options: options{Unordered: true}},
+		}},
+	},
 	{why: "many failures with a TTL wait for longer than it", workload: failuresWithTTL(20, 40*time.Minute, false)},
 	{
 		why: "the removal of a failure's TTL arrives after its retry", workload: failuresWithTTL(1, 70*time.Second, false),
