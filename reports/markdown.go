@@ -18,7 +18,9 @@ func writeMarkdown(out io.Writer, all report) error {
 	var b strings.Builder
 	counts := map[Status]int{}
 	for i := range results {
-		counts[results[i].Status()]++
+		if !results[i].IsAbsent {
+			counts[results[i].Status()]++
+		}
 	}
 	fmt.Fprintf(&b, "## Fencepost: %s\n\n", formatTotals(counts))
 	if unchecked := Unchecked(results...); unchecked != "" {

@@ -89,6 +89,9 @@ type kindOfResults struct {
 func (o *overview) Tall() bool { return len(o.Rows) > 15 }
 
 func (o *overview) count(r *Result) {
+	if r.IsAbsent {
+		return
+	}
 	i := slices.IndexFunc(o.Kinds, func(k kindOfResults) bool { return k.Kind == r.Kind })
 	if i < 0 {
 		i = len(o.Kinds)
@@ -120,10 +123,17 @@ func overviewOf(all report) *overview {
 	results := all.Results
 	o := &overview{Results: results, Notes: all.Notes, Status: Holds, Causes: toldCauses(results), Margins: marginsOf(results)}
 	counts := map[Status]int{}
-	failed := 0
+	failed, absent, known := 0, 0, 0
 	violated := map[string]bool{} // the checks
 	for i := range results {
-		counts[results[i].Status()]++
+		switch r := &results[i]; {
+		case r.IsAbsent:
+			absent++
+		case r.IsExcused:
+			known++
+		default:
+			counts[r.Status()]++
+		}
 		o.count(&results[i])
 		if results[i].IsRow {
 			o.addRealTables(results[i].CrashTables)
@@ -157,7 +167,10 @@ func overviewOf(all report) *overview {
 		}
 	case counts[Skipped] > 0:
 		o.Status, o.Verdict = Skipped, fmt.Sprintf("%d skipped", counts[Skipped])
-		o.Headline = fmt.Sprintf("%d of %d were not checked; nothing else was violated.", counts[Skipped], len(results))
+		o.Headline = fmt.Sprintf("%d of %d were not checked; nothing else was violated.", counts[Skipped], len(results)-absent)
+	case known > 0:
+		o.Status, o.Verdict = Skipped, "It holds, apart from its known failures"
+		o.Headline = fmt.Sprintf("A known failure is in %s; nothing else was violated.", page.Plural(known, "row"))
 	}
 	if o.Status != Violated || len(o.RealTables) > 0 {
 		o.Unchecked = Unchecked(results...)

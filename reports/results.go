@@ -41,6 +41,8 @@ type Result struct {
 	// IsExcused says that a skipped result leaves nothing to check: its failure is known, or its
 	// window does not exist. A strict gate lets it pass.
 	IsExcused bool `json:"-"`
+	// IsAbsent says that it is the window that does not exist. Such a result does not limit a pass.
+	IsAbsent bool `json:"-"`
 	// IsRow says that the result is a row of a crash table, which JUnit shows as one test case.
 	IsRow bool `json:"-"`
 	// Checks lists what was checked. A result without any holds, unless it was skipped.
@@ -83,6 +85,8 @@ type Violation struct {
 	What string `json:"what"`
 	// Harm, if set, says in a few words what the violation means for a service. It is the headline.
 	Harm string `json:"-"`
+	// Fix, if set, is the usual remedy. The story has it too.
+	Fix string `json:"-"`
 	// Test, Invariant, Message, Seed and Locations are set for the failure of a simulated run. Test
 	// includes the subtest, and for the engine it names the run.
 	Test      string  `json:"test,omitempty"`

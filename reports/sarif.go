@@ -160,6 +160,9 @@ func (c *Check) rule() string {
 
 func sarifResultOf(r *Result, check *Check, v *Violation, rule int, folders searchPath) sarifResult {
 	text := check.Title() + ": " + v.sentence()
+	if v.Fix != "" {
+		text += "\nFix: " + v.Fix
+	}
 	if v.Reproduce != "" {
 		text += "\nReproduce: " + v.Reproduce
 	}

@@ -97,6 +97,7 @@ func TestAKeyWithAnotherBodyIsRefusedAndReported(t *testing.T) {
 	t.Parallel()
 	out := wantJobsTable(t, exitViolated, []string{"-silent", "-charge", "changing", "-flaw", "limited"}, "--only", "crash-after-side-effect")
 	wantParts(t, out, "FAIL  changed in POST pay.example/charges", "fix: send the same request in every attempt", "422")
+	wantNone(t, out, "FAIL  undone", "FAIL  convergence", "BROKEN")
 }
 
 func TestTheCallOfAnUnchangedWorkerOfTheProtocolIsJudged(t *testing.T) {

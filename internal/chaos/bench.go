@@ -17,8 +17,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
-	"github.com/fencepost-sim/fencepost/internal/core/outbound"
-	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -306,19 +304,21 @@ func (s *service) check(trial player.Trial, round *player.Round, want *reference
 	if round.Journal == nil {
 		return nil
 	}
+	s.note(s.trusted, trustedHosts(round.Data))
+	isRefused := firstRefusal(round.Trace) >= 0
 	var harms []harm
 	if want != nil && !mayGiveUp(trial, round.Trace, s.life) {
 		s.note(s.unchecked, round.Data.Unlisted)
-		if field := want.dueLater(round.Data); field != "" && round.Settled && !want.isComplete(round.Data) {
+		if field := want.dueLater(round.Data); field != "" && round.Settled && !want.isComplete(round.Data) && !isRefused {
 			round.Unreached = fmt.Sprintf("the job still waits: its %s is due in %v; shorten the queue's delays",
 				field, round.Data.Due[field].Round(time.Second))
 			return nil
 		}
-		harms = append(want.compare(round.Data), reusedKeys(round.Data)...)
+		harms = withCauses(want.compare(round.Data), round.Data)
 		checks = dataChecks(harms)
 	}
-	for _, name := range round.Data.Matches[outbound.SameKey] {
-		s.note(s.trusted, []string{state.HostOf(name)})
+	if isRefused {
+		return checksOfRefusal(trial.Name, round, s.life, harms)
 	}
 	for _, h := range harms {
 		if h.isOfAttempts {
@@ -362,8 +362,16 @@ func (s *service) note(set map[string]bool, names []string) {
 	}
 }
 
-// trustedHosts needs all trials to have ended.
-func (s *service) trustedHosts() []string { return slices.Sorted(maps.Keys(s.trusted)) }
+// assumptions lists what a pass takes for granted of the providers. All trials must have ended.
+func (s *service) assumptions() (sentences []string) {
+	if len(s.trusted) > 0 {
+		sentences = append(sentences, "It rests on these hosts honouring idempotency keys: "+strings.Join(slices.Sorted(maps.Keys(s.trusted)), ", "))
+	}
+	if hosts := s.pool.options.Profile.Refreshes(); len(hosts) > 0 {
+		sentences = append(sentences, "It rests on these hosts not rotating refresh tokens, since a crash can lose the new one: "+strings.Join(hosts, ", "))
+	}
+	return sentences
+}
 
 // scope says what the verdict rests on, and what it leaves out. All trials must have ended.
 func (s *service) scope() (sentences []string) {

@@ -67,6 +67,7 @@ func (r *Report) cells(collections []string) []crashtable.Cell {
 		}
 	}
 	isCompared := slices.ContainsFunc(slices.Concat(r.Result.Checks, r.accepted), func(c reports.Check) bool { return c.Statement == dataStatement })
+	isCompared = isCompared && (r.round == nil || firstRefusal(r.round.Trace) < 0)
 	row := []crashtable.Cell{recovery, attempts, effects}
 	for _, collection := range collections {
 		cell := harmCell(collection, collections, []singleRun{*r.asRun()})

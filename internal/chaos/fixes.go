@@ -3,7 +3,6 @@ package chaos
 // The usual fix of each finding about a service.
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
@@ -29,17 +28,22 @@ var fixes = map[string]string{
 
 // fixOf takes the key of a check and its subject. It returns "" if no fix is known.
 func fixOf(key, subject string, round *player.Round) string {
-	matches := round.Data.Matches
+	cause := causeOfRepeat(round.Data, subject)
 	switch {
 	case key == doubled && len(round.Faults) == 0 && round.Foreign:
 		return fixes[nextAttempt]
 	case state.HostOf(subject) == "":
 		return fixes[key]
-	case key == changed && slices.Contains(matches[outbound.ReusedKey], subject):
+	case key == changed && relationOf(round.Data, subject, outbound.ReusedKey).Match != outbound.New:
 		return "send the same request in every attempt, without a time or the attempt's number, and give each different call its own key"
 	case key == lost:
 		return "end the job only after the call has succeeded, and let every attempt make it"
-	case slices.Contains(matches[outbound.FreshKey], subject):
+	case key == doubled && cause.Match == outbound.ExpiredKey:
+		return "let the receiver drop a repeat by the job's ID. A lease and a backoff well below " + inWords(cause.Call.KeyWindow()) +
+			" help too, but not after a longer outage"
+	case cause.Match == outbound.OtherContent:
+		return "send the same body in every attempt: take a time or an ID from the job, and not from the attempt"
+	case cause.Match == outbound.FreshKey:
 		return "an idempotency key that stays the same across attempts, such as the job's ID. " +
 			"Each attempt has sent a new key, as an SDK does that draws its own"
 	case strings.HasPrefix(subject, state.AnyMail+" "):

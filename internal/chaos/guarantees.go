@@ -253,24 +253,35 @@ func (g *guarantee) verdict(all []*Report, isForeign bool) (line string, isCheck
 	if isForeign {
 		rows = g.rows
 	}
-	var counts []string
+	hasPassed := func(r *Report) bool {
+		return slices.ContainsFunc(r.Result.Checks, func(c reports.Check) bool { return g.isCheckedBy(c) && !c.Vacuous() })
+	}
+	open := g.title + ": not checked"
+	if slices.ContainsFunc(all, func(r *Report) bool { return r.Result.Skipped == "" && hasPassed(r) }) {
+		open = g.title + ": checked only in part"
+	}
+	var counts, leftOut []string
 	for _, row := range rows {
 		i := slices.IndexFunc(all, func(r *Report) bool { return r.window == row })
 		why := ""
 		switch {
 		case i < 0:
-			why = "it has not run"
+			leftOut = append(leftOut, row)
+			continue
 		case all[i].Result.Skipped != "":
 			why = strings.TrimPrefix(strings.TrimPrefix(all[i].Result.Skipped, notCheckedPrefix), inconclusivePrefix)
 		case isForeign && all[i].life.Attempts == 0 && g.keys[0] != convergence:
 			why = "the number of handlers that start varies even without a fault"
-		case !slices.ContainsFunc(all[i].Result.Checks, func(c reports.Check) bool { return g.isCheckedBy(c) && !c.Vacuous() }):
+		case !hasPassed(all[i]):
 			why = "its run leaves the answer open"
 		}
 		if why != "" {
-			return fmt.Sprintf("%s: not checked, since it needs %s: %s", g.title, row, why), false
+			return fmt.Sprintf("%s, since it needs %s: %s", open, row, why), false
 		}
 		counts = append(counts, fmt.Sprintf("%d in %s", all[i].attempts(), row))
+	}
+	if len(leftOut) > 0 {
+		return open + ", since --only leaves out " + strings.Join(leftOut, " and "), false
 	}
 	if g.keys[0] == nextAttempt {
 		return fmt.Sprintf("%s: holds; the attempts were %s", g.title, strings.Join(counts, " and ")), true

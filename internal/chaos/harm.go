@@ -89,8 +89,9 @@ func explain(result *reports.Result, round *player.Round, window string) {
 			if ofData {
 				v.Harm += ": " + subject
 			}
-			if fix := fixOf(key, subject, round); fix != "" {
-				v.Story += "\nfix: " + fix
+			v.Fix = fixOf(key, subject, round)
+			if v.Fix != "" {
+				v.Story += "\nfix: " + v.Fix
 			}
 			v.Story = strings.TrimSpace(redact.Known(v.Story)+"\n"+acceptance(lineOf(check, window))) + "\n"
 		}

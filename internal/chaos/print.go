@@ -23,7 +23,7 @@ func (t *TableReport) print(out io.Writer) error {
 		fmt.Fprintf(out, "%s\n\n", &table)
 	}
 	t.printProblems(out)
-	all := &Report{ofService: t.Reports[0].ofService, provisos: t.provisos}
+	all := &Report{ofService: t.Reports[0].ofService, provisos: t.provisos, doubt: t.doubt}
 	var results []reports.Result
 	var notChecked []string
 	for _, r := range t.Reports {

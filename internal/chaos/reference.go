@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
-	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -130,15 +129,6 @@ func (r *reference) compare(data player.Data) (harms []harm) {
 		for _, field := range fields {
 			harms = append(harms, r.harmOfField(d.Source, field))
 		}
-	}
-	return harms
-}
-
-// reusedKeys has a harm for each call that its provider has refused because of its key.
-func reusedKeys(data player.Data) (harms []harm) {
-	for _, name := range data.Matches[outbound.ReusedKey] {
-		line := name + " is refused, since an earlier call had its idempotency key, with another path or body"
-		harms = append(harms, harm{kind: changed, source: name, subject: name, line: line})
 	}
 	return harms
 }

@@ -46,7 +46,8 @@ type Report struct {
 	known       *Known
 	accepted    []reports.Check // the failed checks that are known
 	knownLines  []string        // that have accepted those
-	trusted     []string        // see Config.provisos
+	assumptions []string        // see service.assumptions
+	doubt       string          // see TableReport
 	provisos    []string        // which end the line of a pass
 	unknown     map[string]int  // the service's commands that were not recognized
 }
@@ -261,6 +262,9 @@ func (r *Report) verdict() string {
 	verdict := "IT HOLDS: no check has failed"
 	if len(r.accepted) > 0 {
 		verdict = "IT HOLDS, apart from its known failures"
+	}
+	if r.doubt != "" {
+		verdict = strings.Replace(verdict, "HOLDS", "HOLDS ONLY IN PART", 1) + ". " + r.doubt
 	}
 	return strings.Join(append([]string{verdict}, r.provisos...), ". ")
 }

@@ -54,6 +54,10 @@ func (t *Table) runService(ctx context.Context, options player.Options, out io.W
 	if err := group.Wait(); err != nil {
 		return err
 	}
+	keys, keysErr := service.tryKeys()
+	if keysErr != nil && whyInconclusive(ctx, keysErr) == "" {
+		return keysErr
+	}
 	fmt.Fprintln(out)
 	result.Reports = rows
 	result.addRows("service", service.collections)
@@ -68,6 +72,10 @@ func (t *Table) runService(ctx context.Context, options player.Options, out io.W
 	}
 	requireOneChecked(result.Reports...)
 	t.conclude(service, result)
+	t.reportKeys(service, keys, result)
+	if keysErr != nil && result.Holds() {
+		t.unchecked(result, "the keys", "").inconclusive(whyInconclusive(ctx, keysErr))
+	}
 	return nil
 }
 
@@ -93,28 +101,30 @@ func (t *Table) prepare(service *service, out io.Writer) error {
 // conclude adds the guarantees, and a report for each thing that no row has checked.
 func (t *Table) conclude(service *service, result *TableReport) {
 	result.scope = service.scope()
-	unchecked := func(name, why string) *Report {
-		report := t.newReport()
-		report.Result.Name = name
-		report.Result.Skipped = why
-		report.isSummary = true
-		result.Reports = append(result.Reports, report)
-		return report
-	}
 	for _, g := range guarantees {
 		line, isChecked := g.verdict(result.Reports, service.queue != nil)
 		result.guarantees = append(result.guarantees, line)
 		if !isChecked && t.Only == "" {
-			unchecked(g.keys[0], line)
+			t.unchecked(result, g.keys[0], line)
 		}
 	}
 	if why := service.uncompared(); why != "" {
-		unchecked("the data", "").inconclusive(why)
+		t.unchecked(result, "the data", "").inconclusive(why)
 	}
 	if err := seccomp.Available(); err != nil {
-		unchecked("direct connections", notCheckedPrefix+"a call that ignores the proxy variables is neither stopped nor seen: "+err.Error())
+		t.unchecked(result, "direct connections", notCheckedPrefix+"a call that ignores the proxy variables is neither stopped nor seen: "+err.Error())
 	}
-	result.provisos = t.provisos(service.trustedHosts())
+	result.provisos = t.provisos(service.assumptions())
+}
+
+// unchecked adds the report of something that no row has checked.
+func (t *Table) unchecked(result *TableReport, name, why string) *Report {
+	report := t.newReport()
+	report.Result.Name = name
+	report.Result.Skipped = why
+	report.isSummary = true
+	result.Reports = append(result.Reports, report)
+	return report
 }
 
 // queueTime lets a row ask for its bench before the next does. Only the speed depends on it.

@@ -101,7 +101,7 @@ func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
 	}
 	warnings.moveTo(report)
 	report.countUnknown()
-	report.provisos = c.provisos(report.trusted)
+	report.provisos = c.provisos(report.assumptions)
 	if note := report.knownNote(); note != "" {
 		report.warn(note)
 	}
@@ -143,12 +143,9 @@ func (w *warnings) moveTo(r *Report) {
 	}
 }
 
-// provisos lists what a pass rests on, and what it leaves out. trusted has the hosts at which an
-// idempotency key has made a repeat harmless.
-func (c *Config) provisos(trusted []string) (sentences []string) {
-	if len(trusted) > 0 {
-		sentences = append(sentences, "It rests on these hosts honouring idempotency keys: "+strings.Join(trusted, ", "))
-	}
+// provisos lists what a pass rests on, and what it leaves out.
+func (c *Config) provisos(assumptions []string) []string {
+	sentences := assumptions
 	if hosts := c.Service.Routes.Uncovered(); len(hosts) > 0 {
 		sentences = append(sentences, "It does not cover what the workers do at "+strings.Join(hosts, ", ")+", because of --allow")
 	}
@@ -229,7 +226,7 @@ func (c *Config) tryScenario(ctx context.Context, options player.Options, out io
 	}
 	r.collections = service.collections
 	r.life = service.life
-	r.trusted = service.trustedHosts()
+	r.assumptions = service.assumptions()
 	r.judgeRow(trial, round, checks)
 	if why := service.uncompared(); why != "" && c.Service.Load == "" {
 		r.inconclusive(why)

@@ -49,6 +49,9 @@ func (r *Report) judgeRound(round *player.Round, window string, more ...reports.
 		checks = append(checks, closingCheck(round.Journal))
 	}
 	result = r.judge(round.Journal, ids, checks...)
+	if firstRefusal(round.Trace) >= 0 {
+		result.Checks = slices.DeleteFunc(result.Checks, func(c reports.Check) bool { return slices.Contains(needSuccess, keyOf(&c)) })
+	}
 	explain(&result, round, window)
 	accepted = r.acceptKnown(&result, window)
 	addTimeline(&result, round)

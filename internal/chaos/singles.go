@@ -42,6 +42,7 @@ type singleRun struct {
 	// unreached says why the fault was not injected.
 	unreached            string
 	hasFault, isCompared bool
+	isRefused            bool // see checksOfRefusal
 	failed, accepted     []reports.Check
 	knownLines           []string
 	page                 *reports.Page // of a failed run
@@ -150,6 +151,7 @@ func (s *singles) judgeSingle(run *singleRun, round *player.Round, checks []repo
 	s.knownLines = nil
 	run.accepted = accepted
 	run.isCompared = slices.ContainsFunc(checks, func(check reports.Check) bool { return check.Statement == dataStatement })
+	run.isRefused = firstRefusal(round.Trace) >= 0
 	s.run = nil // only a single round gets its timeline
 	s.round = nil
 	if s.Result.Runs == 0 {

@@ -43,6 +43,7 @@ type TableReport struct {
 	guarantees []string // a line for each
 	scope      []string // see service.scope
 	provisos   []string // see Config.provisos
+	doubt      string   // why a pass holds only in part, or ""
 	limits     []string // of all rows; see Report.limits
 }
 
@@ -62,7 +63,7 @@ func (t *TableReport) Files(prefix string) (results []reports.Result, pages []Pa
 	for _, table := range t.Tables {
 		results[0].CrashTables = append(results[0].CrashTables, t.withRuns(table))
 	}
-	notes := slices.DeleteFunc(slices.Concat(t.guarantees, t.provisos, t.scope, t.limits, []string{results[0].Note}), func(note string) bool { return note == "" })
+	notes := slices.DeleteFunc(slices.Concat([]string{t.doubt}, t.guarantees, t.provisos, t.scope, t.limits, []string{results[0].Note}), func(note string) bool { return note == "" })
 	results[0].Note = strings.Join(notes, "; ")
 	results[0].Remarks = notes
 	return results, pages
@@ -74,6 +75,7 @@ func (r *Report) rowResult() reports.Result {
 	result := r.Result
 	result.IsRow = true
 	result.IsExcused = r.isAbsent
+	result.IsAbsent = r.isAbsent
 	note := r.knownNote()
 	switch {
 	case note == "":

@@ -42,10 +42,11 @@ func (s *singles) windows() crashtable.Table {
 		}
 		count.Text = fmt.Sprintf("%d of %d", count.Runs, count.Plans)
 		table.Cells = append(table.Cells, count)
+		isRefused := slices.ContainsFunc(runs, func(run singleRun) bool { return run.isRefused })
 		for _, column := range append(slices.Clip(columns), allElse) {
 			cell := harmCell(column, columns, runs)
 			cell.Window = window
-			if cell.Text == "ok" && (count.Runs == 0 || (column != allElse && !runs[0].isCompared)) {
+			if cell.Text == "ok" && (count.Runs == 0 || isRefused || (column != allElse && !runs[0].isCompared)) {
 				cell.Text = "-"
 			}
 			table.Cells = append(table.Cells, cell)

@@ -10,12 +10,15 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 	"github.com/fencepost-sim/fencepost/internal/core/outbound"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
 // callResults words a call's match for the timeline.
 var callResults = map[outbound.Match]string{
 	outbound.New:          "● SIDE EFFECT",
 	outbound.FreshKey:     "● SIDE EFFECT, with a new idempotency key",
+	outbound.ExpiredKey:   "● SIDE EFFECT: its idempotency key has expired",
+	outbound.OtherContent: "● SIDE EFFECT, with other content than before",
 	outbound.SameKey:      "no effect: its idempotency key is known",
 	outbound.SameResource: "no effect: it repeats an idempotent request",
 	outbound.ReusedKey:    "since its idempotency key was used with another path or body",
@@ -44,9 +47,10 @@ func (l *incarnation) serveCall(ctx context.Context, call *provider.Call) bool {
 		return l.withFaults(call.Name, 0, func() (effective bool) {
 			performed := call.Perform()
 			step.IsRejected = performed.IsRejected()
+			step.ReusesKey = performed.Match == outbound.ReusedKey
 			step.Changes = !step.IsRejected && performed.Match.HasEffect()
 			step.Result = fmt.Sprint(performed.Status)
-			if !step.IsRejected || performed.Match == outbound.ReusedKey {
+			if !step.IsRejected || step.ReusesKey {
 				step.Result += ", " + callResults[performed.Match]
 			}
 			l.trace(*step)
@@ -61,6 +65,21 @@ func (l *incarnation) serveCall(ctx context.Context, call *provider.Call) bool {
 	return result == answered || result == refused
 }
 
+// noteRead names the kind of a read whose URL can take writes too.
+func (p *Profile) noteRead(call *provider.Call) {
+	name := call.Name
+	switch {
+	case call.IsGraphQLQuery():
+		name = "GraphQL queries by " + name
+	case call.AsksForToken():
+		name = "requests for a token by " + name
+	}
+	p.noteCall(&p.reads, name)
+	if call.RefreshesToken() {
+		p.noteCall(&p.refreshes, state.HostOf(call.Name))
+	}
+}
+
 // isCallCompared reports whether a call is a side effect of a job. It remembers the call's name.
 func (l *incarnation) isCallCompared(call *provider.Call) bool {
 	r := l.run
@@ -69,7 +88,7 @@ func (l *incarnation) isCallCompared(call *provider.Call) bool {
 	case l.name == publisher || r.options.Service.Ignored.Has(call.Name):
 		return false
 	case call.IsRead:
-		profile.noteCall(&profile.reads, call.Name)
+		profile.noteRead(call)
 		return false
 	case r.trial.Load() != nil && r.stage.Load() == nil:
 		profile.noteCall(&profile.idleCalls, call.Name)

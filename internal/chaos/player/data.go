@@ -15,7 +15,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
-	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
@@ -29,8 +29,8 @@ type Data struct {
 	// Due says how far a date lies in the future, by its collection and field. That of a TTL
 	// index is left out.
 	Due map[string]time.Duration
-	// Matches says which calls have repeated an earlier one, or its key.
-	Matches provider.Matches
+	// Relations says which calls have repeated an earlier one, or its key.
+	Relations []outbound.Relation
 }
 
 // documents has those of one collection, by their encoded _id.
@@ -143,7 +143,7 @@ func (d *database) list(ctx context.Context, collection string) (documents, erro
 func (r *run) listData() (Data, error) {
 	data := Data{Sources: r.writtenSources(), Unlisted: r.record.profile.callsWithoutJob(), Due: map[string]time.Duration{}}
 	data.Listing = outcome.Listing{Start: r.record.began, Lasted: r.record.now() + publisherSkew, Records: r.provider.Effects()}
-	data.Matches = r.provider.Matches()
+	data.Relations = r.provider.Relations()
 	names, err := r.database.allCollections(r.context)
 	if err != nil {
 		return data, err

@@ -21,6 +21,7 @@ type Profile struct {
 	mu           sync.Mutex
 	idleCalls    []string // made before a bench had its first job
 	reads        []string
+	refreshes    []string // the hosts that have got a refresh token
 	routineCalls []string // all that idle workers make, also reads and ignored ones
 }
 
@@ -46,6 +47,13 @@ func (p *Profile) Reads() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Sorted(slices.Values(p.reads))
+}
+
+// Refreshes names the hosts to which the workers have presented a refresh token.
+func (p *Profile) Refreshes() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Sorted(slices.Values(p.refreshes))
 }
 
 // noteCall adds a call to one of the profile's lists.

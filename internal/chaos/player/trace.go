@@ -54,7 +54,8 @@ type Step struct {
 	// IsStale says that a holder sent the command after another worker had taken its job.
 	IsStale bool
 	// IsRejected says that the server of a call has answered with a status of 400 or more.
-	IsRejected bool
+	// ReusesKey says that the cause is its idempotency key, which another call has had.
+	IsRejected, ReusesKey bool
 
 	deletes   bool
 	isRoutine bool // idle workers make that call too

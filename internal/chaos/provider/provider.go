@@ -3,13 +3,14 @@ package provider
 // What a call does: it is answered, and has an effect unless it repeats an earlier one.
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
-	"maps"
 	"net/http"
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/child"
 	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
@@ -26,9 +27,12 @@ type Provider struct {
 	trust        []string // environment variables
 	removeFolder func() error
 
-	mu      sync.Mutex
-	ledger  outbound.Ledger[*answer]
-	matched map[outbound.Match]map[string]bool // the names of the calls
+	mu        sync.Mutex
+	ledger    outbound.Ledger[*answer]
+	relations []outbound.Relation
+	// remembering lasts until the next Reset, which calls forget.
+	remembering context.Context
+	forget      context.CancelFunc
 	// handshakes counts, by host, the TLS connections that have ended without a request. It is
 	// negative once one has had a request.
 	handshakes map[string]int
@@ -61,14 +65,21 @@ func New(routes *Routes, clock *clock.Clock) (*Provider, error) {
 }
 
 // Close stops the resolver, and removes the files of the certificate authority.
-func (p *Provider) Close() error { return errors.Join(p.Resolver.close(), p.removeFolder()) }
+func (p *Provider) Close() error {
+	p.Reset()
+	return errors.Join(p.Resolver.close(), p.removeFolder())
+}
 
 // Reset forgets all effects and idempotency keys.
 func (p *Provider) Reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ledger = outbound.Ledger[*answer]{}
-	p.matched = map[outbound.Match]map[string]bool{}
+	p.relations = nil
+	if p.forget != nil {
+		p.forget()
+	}
+	p.remembering, p.forget = context.WithCancel(context.Background())
 }
 
 // Effects returns a record for each call that has had an effect.
@@ -78,36 +89,27 @@ func (p *Provider) Effects() []state.Record {
 	return p.ledger.Records()
 }
 
-// Matches has the names of calls, by how they relate to earlier ones.
-type Matches map[outbound.Match][]string
-
-// Matches returns those since Reset.
-func (p *Provider) Matches() Matches {
+// Relations has an entry for each call since Reset, unless a mock has rejected it.
+func (p *Provider) Relations() []outbound.Relation {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	all := Matches{}
-	for match, names := range p.matched {
-		all[match] = slices.Sorted(maps.Keys(names))
-	}
-	return all
+	return slices.Clone(p.relations)
 }
 
 // Call is a request or a mail that has arrived.
 type Call struct {
 	// Name has the method, the host and the path without its IDs, as in "POST pay.example/charges".
 	Name string
-	// IsRead says that it has no effect.
-	IsRead bool
+	*outbound.Call
 
-	provider  *Provider
-	described *outbound.Call
+	provider *Provider
 	// ask gets the answer of the user's mock, or else the provider's own.
 	ask    func() *answer
 	answer *answer
 }
 
 func (p *Provider) newCall(described *outbound.Call, ask func() *answer) *Call {
-	return &Call{Name: described.Record.Source, IsRead: described.IsRead, provider: p, described: described, ask: ask}
+	return &Call{Name: described.Record.Source, Call: described, provider: p, ask: ask}
 }
 
 // Result is what came of a call.
@@ -133,8 +135,9 @@ func (c *Call) Perform() Result {
 	result := c.Answer()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var first *answer
-	result.Match, first = p.ledger.Find(c.described)
+	c.At = p.clock.Now()
+	relation, first := p.ledger.Find(c.Call)
+	result.Match = relation.Match
 	switch {
 	case result.IsRejected() && result.Match != outbound.ReusedKey:
 		return result
@@ -142,17 +145,22 @@ func (c *Call) Perform() Result {
 	case result.Match == outbound.ReusedKey:
 		c.answer = written(outbound.RefuseReusedKey)
 	case result.Match.HasEffect():
-		p.ledger.Add(c.described, c.answer)
+		p.ledger.Add(c.Call, c.answer)
+		if c.Key != "" {
+			go p.clock.Sleep(p.remembering, c.KeyWindow()-expiryMargin)
+		}
 	default:
 		c.answer = first
 	}
-	if p.matched[result.Match] == nil {
-		p.matched[result.Match] = map[string]bool{}
-	}
-	p.matched[result.Match][c.Name] = true
+	p.relations = append(p.relations, relation)
 	result.Status = c.answer.status
 	return result
 }
+
+// expiryMargin is how long before a key expires a skip of the clock ends. A retry that is due by
+// then would otherwise come as late as the end of the skip, and be accused of having missed its
+// window.
+const expiryMargin = 5 * time.Second
 
 // Decline answers the call as a provider does that is briefly unavailable.
 func (c *Call) Decline() {

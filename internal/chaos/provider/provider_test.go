@@ -141,7 +141,11 @@ func TestAMockGetsEachRepeatAndTheCallerItsFirstAnswer(t *testing.T) {
 		}
 	}
 	p.wantEffects(t, "POST pay.example/charges")
-	if matches := p.Matches(); served.Load() != 3 || len(matches[outbound.SameKey]) != 1 || len(matches[outbound.ReusedKey]) != 1 {
+	var matches []outbound.Match
+	for _, relation := range p.Relations() {
+		matches = append(matches, relation.Match)
+	}
+	if served.Load() != 3 || !slices.Equal(matches, []outbound.Match{outbound.New, outbound.SameKey, outbound.ReusedKey}) {
 		t.Errorf("the mock got %d calls, and the matches are %v", served.Load(), matches)
 	}
 }

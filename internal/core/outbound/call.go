@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
@@ -28,6 +29,8 @@ type Call struct {
 	IsRead bool
 	// Key is its idempotency key, or "".
 	Key string
+	// At is when it has arrived, on any clock that the calls of one ledger share.
+	At time.Time
 
 	// isIdempotent holds for PUT and DELETE (RFC 9110, 9.2.2).
 	isIdempotent bool
@@ -76,12 +79,16 @@ func IsGRPC(header http.Header) bool {
 // Field returns the text of a field of the query or the body, or "".
 func (c *Call) Field(name string) string { return c.fields[name] }
 
-// AsksForToken reports whether the call exchanges a client's own credentials for an OAuth token
-// (RFC 6749, 4.4, and RFC 7523). Any other grant uses up a code or a refresh token.
+// AsksForToken reports whether the call exchanges lasting credentials for an OAuth token (RFC 6749,
+// 4.4 and 6, and RFC 7523). Any other grant uses up a code.
 func (c *Call) AsksForToken() bool {
 	grant := c.fields["grant_type"]
-	return grant == "client_credentials" || grant == "urn:ietf:params:oauth:grant-type:jwt-bearer"
+	return grant == "client_credentials" || grant == "urn:ietf:params:oauth:grant-type:jwt-bearer" || c.RefreshesToken()
 }
+
+// RefreshesToken reports whether the call presents a refresh token. That lasts unless its provider
+// rotates it, which no request shows.
+func (c *Call) RefreshesToken() bool { return c.fields["grant_type"] == "refresh_token" }
 
 // IsGraphQLQuery reports whether the call is an operation of GraphQL that only reads.
 func (c *Call) IsGraphQLQuery() bool {
@@ -139,6 +146,21 @@ var (
 	usualKey        = regexp.MustCompile(`(?i)^[^.]*idempotency[_-]?key$`)
 	deduplicationID = regexp.MustCompile(`^(Entries\.|PublishBatchRequestEntries\.member\.1\.)?MessageDeduplicationId$`)
 )
+
+// UsualKeyWindow is how long Stripe promises to keep a key, and is taken for every provider but SQS
+// and SNS, whose deduplication interval is queueKeyWindow.
+const (
+	UsualKeyWindow = 24 * time.Hour
+	queueKeyWindow = 5 * time.Minute
+)
+
+// KeyWindow returns how long the provider remembers the call's key after its effect.
+func (c *Call) KeyWindow() time.Duration {
+	if c.queue != "" {
+		return queueKeyWindow
+	}
+	return UsualKeyWindow
+}
 
 // UseKey takes the key from the first header or field that has one of the names.
 func (c *Call) UseKey(names ...string) {

@@ -3,6 +3,7 @@ package outbound
 import (
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -11,17 +12,37 @@ import (
 // Match says how a call relates to those that have had an effect.
 type Match int
 
-// The matches. Only a call that is New or has a FreshKey has an effect of its own.
+// The matches.
 const (
 	New          Match = iota
 	SameKey            // it repeats a call with its idempotency key
 	SameResource       // it repeats a PUT or a DELETE
 	ReusedKey          // an earlier call has its key, but another path or body
 	FreshKey           // an earlier call is equal, but has another key
+	ExpiredKey         // it repeats a call with its key, which the provider has forgotten
+	OtherContent       // an earlier PUT or DELETE has its path, but another query or body
 )
 
 // HasEffect reports whether a provider acts on such a call.
-func (m Match) HasEffect() bool { return m == New || m == FreshKey }
+func (m Match) HasEffect() bool { return m != SameKey && m != SameResource && m != ReusedKey }
+
+// Relation is the match of a call. Earlier is the call that it matches, and nil if it is New.
+type Relation struct {
+	Match         Match
+	Call, Earlier *Call
+}
+
+// Name is that of the call.
+func (r Relation) Name() string { return r.Call.Record.Source }
+
+// Difference names the fields in which the two calls differ, and shows their values without
+// secrets.
+func (r Relation) Difference() (fields, diff []string) {
+	if !r.Call.hasPathOf(r.Earlier) {
+		return []string{"the path"}, nil
+	}
+	return outcome.ContentDiff(r.Earlier.Record, r.Call.Record)
+}
 
 // Ledger has the calls that have had an effect, each with its answer. The zero value has none.
 type Ledger[Answer any] struct{ entries []entry[Answer] }
@@ -44,35 +65,53 @@ func (l *Ledger[Answer]) Records() (records []state.Record) {
 	return records
 }
 
-// Find compares a call with the ledger. For a known key or resource it returns the first answer.
-func (l *Ledger[Answer]) Find(call *Call) (match Match, first Answer) {
-	for _, e := range l.entries {
-		if call.Key == "" || !e.call.hasKeyOf(call) {
-			continue
-		}
-		if call.queue == "" && !e.call.equals(call) { // SQS and SNS drop a repeat without looking at it
-			return ReusedKey, e.answer
-		}
-		return SameKey, e.answer
-	}
-	for _, e := range l.entries {
-		switch {
-		case call.isIdempotent && e.call.equals(call):
-			return SameResource, e.answer
-		case call.Key != "" && e.call.Key != "" && e.call.equals(call):
-			return FreshKey, first
+// Find compares a call with the ledger, and returns the answer that the earlier call has got.
+func (l *Ledger[Answer]) Find(call *Call) (found Relation, first Answer) {
+	found.Call = call
+	for _, e := range slices.Backward(l.entries) {
+		if match := call.match(e.call); slices.Index(precedence, match) > slices.Index(precedence, found.Match) {
+			found.Match, found.Earlier, first = match, e.call, e.answer
 		}
 	}
-	return New, first
+	return found, first
+}
+
+// precedence ends with the match that decides, if a call has several. Among equal ones the latest
+// does.
+var precedence = []Match{New, OtherContent, FreshKey, ExpiredKey, SameResource, SameKey, ReusedKey}
+
+func (c *Call) match(earlier *Call) Match {
+	hasKey := c.Key != "" && c.hasKeyOf(earlier)
+	isKnown := hasKey && c.At.Sub(earlier.At) < c.KeyWindow()
+	if !hasKey && !c.isIdempotent && (c.Key == "" || earlier.Key == "") {
+		return New
+	}
+	isEqual := c.hasPathOf(earlier) && outcome.SameContent(c.Record, earlier.Record)
+	isRepeat := hasKey && (isEqual || c.queue != "") // SQS and SNS drop a repeat without looking at it
+	switch {
+	case isKnown && isRepeat:
+		return SameKey
+	case isKnown:
+		return ReusedKey
+	case c.isIdempotent && isEqual:
+		return SameResource
+	case isRepeat:
+		return ExpiredKey
+	case isEqual:
+		return FreshKey
+	case c.isIdempotent && c.hasPathOf(earlier):
+		return OtherContent
+	}
+	return New
 }
 
 func (c *Call) hasKeyOf(other *Call) bool {
 	return c.Key == other.Key && c.queue == other.queue && state.HostOf(c.Record.Source) == state.HostOf(other.Record.Source)
 }
 
-func (c *Call) equals(other *Call) bool {
+func (c *Call) hasPathOf(other *Call) bool {
 	a, b := c.Record, other.Record
-	return a.Source == b.Source && a.Get(state.KeyField) == b.Get(state.KeyField) && outcome.SameContent(a, b)
+	return a.Source == b.Source && a.Get(state.KeyField) == b.Get(state.KeyField)
 }
 
 // RefuseReusedKey answers a call with a ReusedKey, as the IETF's draft on Idempotency-Key asks.

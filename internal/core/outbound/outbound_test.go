@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 )
 
 const form = "Content-Type: application/x-www-form-urlencoded"
@@ -40,7 +41,8 @@ func TestOnlyAStandardMakesACallARead(t *testing.T) {
 		{call("GET /orders", ""), true},
 		{call("POST /token", "grant_type=client_credentials", form), true},
 		{call("POST /token", `{"grant_type": "client_credentials"}`), true},
-		{call("POST /token", "grant_type=refresh_token", form), false},
+		{call("POST /token", "grant_type=refresh_token", form), true},
+		{call("POST /token", "grant_type=authorization_code", form), false},
 		{call("POST /graphql", `{"query": "{ order(id: 1) { total } }"}`), true},
 		{call("POST /graphql", `{"query": "mutation { pay(id: 1) { ok } }"}`), false},
 		{call("POST /graphql", `{"query": "query A { a } mutation B { b }", "operationName": "B"}`), false},
@@ -87,7 +89,7 @@ func TestASecondCallIsMatchedAsItsProviderWould(t *testing.T) {
 		"another queue of SQS":     {call("POST /", sqs), call("POST /", strings.Replace(sqs, `"q"`, `"r"`, 1)), New},
 		"an equal PUT":             {call("PUT /f/1?X-Amz-Date=1", "1"), call("PUT /f/1?X-Amz-Date=2", "1"), SameResource},
 		"an equal DELETE":          {call("DELETE /f/1", ""), nil, SameResource},
-		"a PUT of other content":   {call("PUT /f/1", "1"), call("PUT /f/1", "2"), New},
+		"a PUT of other content":   {call("PUT /f/1", "1"), call("PUT /f/1", "2"), OtherContent},
 		"a PUT of another file":    {call("PUT /f/1", "1"), call("PUT /f/2", "1"), New},
 	} {
 		var ledger Ledger[string]
@@ -96,8 +98,32 @@ func TestASecondCallIsMatchedAsItsProviderWould(t *testing.T) {
 			c.second = c.first
 		}
 		got, answer := ledger.Find(c.second)
-		if got != c.want || got.HasEffect() == (answer == "first") {
-			t.Errorf("%s: want the match %d, got %d with the answer %q", name, c.want, got, answer)
+		if got.Match != c.want || (got.Match == New) == (answer == "first") {
+			t.Errorf("%s: want the match %d, got %d with the answer %q", name, c.want, got.Match, answer)
+		}
+	}
+}
+
+func TestAKeyLastsForItsProvidersWindowFromItsEffect(t *testing.T) {
+	for body, window := range map[string]time.Duration{
+		`{"idempotency_key": "a"}`:                       24 * time.Hour,
+		`{"MessageDeduplicationId": "a"}`:                5 * time.Minute,
+		`{"Entries": [{"MessageDeduplicationId": "a"}]}`: 5 * time.Minute,
+	} {
+		var ledger Ledger[time.Duration]
+		for _, c := range []struct {
+			at, first time.Duration
+			want      Match
+		}{{0, 0, New}, {window - 1, 0, SameKey}, {window, 0, ExpiredKey}, {window + 1, window, SameKey}} {
+			next := call("POST /", body)
+			next.At = next.At.Add(c.at)
+			got, first := ledger.Find(next)
+			if got.Match != c.want || first != c.first {
+				t.Errorf("%s after %v: want the match %d, got %d with the call at %v", body, c.at, c.want, got.Match, first)
+			}
+			if got.Match.HasEffect() {
+				ledger.Add(next, c.at)
+			}
 		}
 	}
 }

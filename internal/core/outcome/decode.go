@@ -262,6 +262,18 @@ func SameContent(a, b state.Record) bool {
 	return plain.canonical(a, nil).text == plain.canonical(b, nil).text
 }
 
+// ContentDiff names the fields in which two decoded records differ, and shows their values without
+// secrets.
+func ContentDiff(a, b state.Record) (fields, diff []string) {
+	var plain Form
+	pair := [2]*thing{plain.canonical(a, nil).thing, plain.canonical(b, nil).thing}
+	for _, c := range plain.changes(a.Source, pair, true) {
+		fields = withOnce(fields, strings.TrimSuffix(c.path, anyItems))
+		diff = append(diff, c.diff...)
+	}
+	return fields, diff
+}
+
 // FieldsOf returns the decoded values of a record by their paths, without its lists.
 func FieldsOf(r state.Record) map[string]string {
 	var plain Form

@@ -115,8 +115,11 @@ func (h *host) knownAnswer(call *outbound.Call) *httptest.ResponseRecorder {
 		traffic.Decline(answer)
 		return answer
 	}
-	match, answer := h.ledger.Find(call)
-	switch match {
+	found, answer := h.ledger.Find(call)
+	if found.Match.HasEffect() {
+		return nil
+	}
+	switch found.Match {
 	case outbound.ReusedKey: // that is an outcome, and a refusal would only add its consequences
 		h.reusedKeys[call.Record.Source] = true
 	case outbound.SameResource: // the test's handler may keep that resource, so it gets the call
@@ -131,8 +134,8 @@ func (h *host) answered(r *http.Request, call *outbound.Call, answer *httptest.R
 		record = state.New(state.Read, record.Source)
 	}
 	known := func(other state.Record) bool { return other.Source == record.Source }
-	match, _ := h.ledger.Find(call)
-	if answer.Code >= http.StatusBadRequest || match == outbound.SameResource || (call.IsRead && slices.ContainsFunc(h.calls, known)) {
+	found, _ := h.ledger.Find(call)
+	if answer.Code >= http.StatusBadRequest || found.Match == outbound.SameResource || (call.IsRead && slices.ContainsFunc(h.calls, known)) {
 		return
 	}
 	h.calls = append(h.calls, record)

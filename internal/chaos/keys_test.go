@@ -1,0 +1,167 @@
+package chaos
+
+import (
+	"errors"
+	"io"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/reports"
+)
+
+// called returns the data of a run that makes a call every six minutes, such as `PUT /a {"n": 1}`.
+func called(lines ...string) (data player.Data) {
+	var ledger outbound.Ledger[bool]
+	for i, line := range lines {
+		words := strings.SplitN(line, " ", 3)
+		call := outbound.HTTP("pay.example", httptest.NewRequest(words[0], words[1], nil), []byte(words[2]))
+		call.UseUsualKey()
+		call.At = call.At.Add(time.Duration(i) * 6 * time.Minute)
+		relation, _ := ledger.Find(call)
+		if relation.Match.HasEffect() {
+			ledger.Add(call, true)
+		}
+		data.Relations = append(data.Relations, relation)
+	}
+	data.Records = ledger.Records()
+	return data
+}
+
+func wantAll(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("want %q in:\n%s", part, text)
+		}
+	}
+}
+
+func TestADoubledCallSaysWhyItWasNoRepeat(t *testing.T) {
+	const send = `POST /send {"MessageDeduplicationId": "a"}`
+	for _, c := range []struct {
+		first, second string
+		want          []string
+	}{
+		{send, send, []string{"after 6m0s", "for only 5 minutes", "fix: let the receiver drop a repeat"}},
+		{
+			`PUT /order {"paid": true, "at": "2026-01-01T00:00:01Z", "token": "first-secret"}`,
+			`PUT /order {"paid": true, "at": "2026-01-01T00:06:01Z", "token": "other-secret"}`,
+			[]string{"the two differ in at, token", "00:06:01", "fix: send the same body"},
+		},
+	} {
+		plain := called(c.first)
+		round := &player.Round{Journal: &journal.Journal{}, Data: called(c.first, c.second)}
+		harms := newReference([]player.Data{plain, plain, plain}, nil, jobLife).compare(round.Data)
+		result := reports.Result{Failed: 1, Checks: dataChecks(withCauses(harms, round.Data))}
+		explain(&result, round, "")
+		v := result.Checks[0].Violations[0]
+		wantAll(t, v.What+v.Story, c.want...)
+		if strings.Contains(v.What+v.Story, "-secret") {
+			t.Errorf("a secret is shown: %+v", v)
+		}
+	}
+}
+
+func TestWhatFollowsFromARefusedKeyIsNoFinding(t *testing.T) {
+	const charge = "POST pay.example/charges"
+	effect := func(name string) player.Step { return player.Step{Kind: player.Call, Name: name, Changes: true} }
+	round := &player.Round{
+		Foreign: true,
+		Data:    called(`POST /charges {"idempotency_key": "a", "try": 1}`, `POST /charges {"idempotency_key": "a", "try": 2}`),
+		Trace: slices.Concat(player.Trace{effect("mail"), effect(charge)}, traceOf("a fault, b claim"),
+			player.Trace{effect("mail"), {Kind: player.Call, Name: charge, ReusesKey: true}, effect("alert")}),
+	}
+	checks := checksOfRefusal(player.CrashAfterSideEffect, round, jobLife, []harm{
+		{kind: undone, source: "jobs", subject: "jobs.status"},
+		{kind: doubled, source: "jobs", subject: "jobs.errors"},
+		{kind: lost, source: "receipts", subject: "receipts"},
+		{kind: doubled, source: "alert", subject: "alert"},
+		{kind: doubled, source: "mail", subject: "mail"},
+	})
+	if len(checks) != 2 || checks[0].Name != "changed in "+charge || checks[1].Name != "doubled in mail" {
+		t.Fatalf("want the refusal and the mail before it, got %+v", checks)
+	}
+	wantAll(t, checks[0].Violations[0].What, "the two differ in try")
+}
+
+func TestOnlyAKeyThatDifferentJobsShareLimitsAPass(t *testing.T) {
+	charges := func(keys string) player.Data {
+		var lines []string
+		for _, key := range keys {
+			lines = append(lines, `POST /charges {"idempotency_key": "`+string(key)+`"}`)
+		}
+		return called(lines...)
+	}
+	for _, c := range []struct {
+		one, several string
+		isShared     bool
+	}{
+		{"a", "abc", false},
+		{"a", "abcb", false},    // a job has lost its lease
+		{"aa", "aabbcc", false}, // each job repeats its own call
+		{"aa", "aa", false},     // the publisher always adds one job
+		{"a", "aaa", true},
+		{"a", "aba", true},
+		{"ax", "axbxcx", true},
+	} {
+		table, result := &Table{}, &TableReport{Reports: []*Report{{}}}
+		table.reportKeys(&service{plain: &player.Round{Data: charges(c.one)}}, &player.Round{Data: charges(c.several)}, result)
+		var out strings.Builder
+		if err := result.print(&out); err != nil {
+			t.Fatal(err)
+		}
+		const verdict = "IT HOLDS ONLY IN PART: no check has failed. Different jobs have sent one idempotency key in POST pay.example/charges"
+		results, _ := result.Files("")
+		isSkipped := slices.ContainsFunc(results, func(r reports.Result) bool { return r.Skipped != "" && !r.IsExcused })
+		if strings.Contains(out.String(), verdict) != c.isShared || isSkipped != c.isShared {
+			t.Errorf("the keys %s and %s: want shared %v, got:\n%s", c.one, c.several, c.isShared, &out)
+		}
+	}
+}
+
+func TestAGuaranteeSaysWhatOnlyLeavesOut(t *testing.T) {
+	row := &Report{window: player.CrashAfterSideEffect, life: jobLife, round: &player.Round{}}
+	row.Result.Checks = []reports.Check{newCheck(convergence, "")}
+	for i, want := range []string{
+		"Convergence: checked only in part, since --only leaves out crash-before-handler and database-error",
+		"Fencing: not checked, since --only leaves out heartbeat-stall",
+	} {
+		if got, isChecked := guarantees[i].verdict([]*Report{row}, true); got != want || isChecked {
+			t.Errorf("want %q, got %q, %v", want, got, isChecked)
+		}
+	}
+}
+
+func TestTheFilesAgreeWithTheTerminal(t *testing.T) {
+	write := func(rows ...*Report) (page, sarif string) {
+		table, dir := &TableReport{Reports: rows}, t.TempDir()
+		results, _ := table.Files("")
+		if err := errors.Join(table.print(io.Discard), reports.WriteFiles(dir, results)); err != nil {
+			t.Fatal(err)
+		}
+		html, _ := os.ReadFile(filepath.Join(dir, "index.html"))
+		alerts, _ := os.ReadFile(filepath.Join(dir, "results.sarif"))
+		return string(html), string(alerts)
+	}
+	absent := &Report{isAbsent: true, Result: reports.Result{Skipped: absentPrefix + "no stream"}}
+	page, _ := write(&Report{}, absent)
+	wantAll(t, page, `<body class="holds`, "Everything holds")
+	page, _ = write(&Report{}, absent, &Report{Result: reports.Result{Skipped: notCheckedPrefix + "not reached"}})
+	wantAll(t, page, "1 of 2 were not checked")
+	page, _ = write(&Report{}, absent, &Report{knownLines: []string{fencing}})
+	wantAll(t, page, "It holds, apart from its known failures")
+
+	failed := &Report{Result: reports.Result{Failed: 1, Checks: []reports.Check{newCheck(fencing, "a late write")}}}
+	explain(&failed.Result, &player.Round{Journal: &journal.Journal{}}, "")
+	page, sarif := write(failed)
+	wantAll(t, page, "<p><b>Fix</b>: a fenced end")
+	wantAll(t, sarif, "Fix: a fenced end")
+}
