@@ -58,7 +58,8 @@ func TestCommands(t *testing.T) {
 	defer shop.Close()
 	order, head := shop.Orders[0], shop.Entries[0]
 	for _, c := range []call{
-		{"status", 0, "blocked by event " + head, ""},
+		{"status", 0, "blocked by event " + head + `: "`, ""},
+		{"list --key=", 2, "--no-key selects the events", ""},
 		{"status --json", 0, `"failed": 7`, ""},
 		{"status --prefix other", 1, "collection prefix", ""},
 		{"status -g biling", 1, `group "biling"`, ""},

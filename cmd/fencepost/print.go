@@ -100,6 +100,9 @@ func notesOf(t operate.TopicStatus) (notes []string) {
 		notes = append(notes, "Warning: "+name+" "+warning)
 	}
 	if holdup, _ := opsformat.Holdup(t); holdup != "" {
+		if t.HeadError != nil {
+			holdup += ": " + strconv.Quote(opsformat.Shorten(200, t.HeadError.Message))
+		}
 		notes = append(notes, name+" "+holdup)
 	} else if t.Retrying > 0 {
 		notes = append(notes, name+" "+opsformat.Retrying(t.Retrying))

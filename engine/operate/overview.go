@@ -56,6 +56,8 @@ type TopicStatus struct {
 	HeldAge int64 `json:"heldAgeSeconds"`
 	// Head is the event that an ordered topic handles next, or now.
 	Head string `json:"head,omitempty"`
+	// HeadError is the latest failure of the head, if that is what blocks the topic.
+	HeadError *Failure `json:"headError,omitempty"`
 	// HeadDueAt is when the head is due, if later events wait for its delay or snooze.
 	HeadDueAt time.Time `json:"headDueAt,omitzero"`
 	// Actions are the latest pauses and resumes, oldest first.

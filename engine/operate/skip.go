@@ -21,8 +21,8 @@ import (
 // discovered it.
 //
 // It refuses while a worker holds the attempt: the handler could overlap with the next one. A dry
-// run, and a request with its revision, first wait up to five seconds for the gap between two
-// attempts of an event that keeps failing.
+// run, and a request with its revision, first wait for the gap between two attempts of an event
+// that keeps failing: for five seconds, and until two more attempts have begun.
 func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (Result, error) {
 	if err := c.checkAction(ctx, request); err != nil {
 		return Result{}, err
@@ -32,7 +32,7 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (Result, er
 	if isConfirmed {
 		attempts = detailAttempts // the revision covers their actions
 	}
-	var began time.Time
+	var first storedDelivery
 	for {
 		d, s, err := c.resolveOnceDiscovered(ctx, ref, attempts)
 		if err != nil {
@@ -41,12 +41,14 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (Result, er
 		if err := request.checkDelivery(d, d.skipRevision()); err != nil {
 			return Result{}, err
 		}
-		began = cmp.Or(began, d.Now)
+		if first.Now.IsZero() {
+			first = d
+		}
 		r, err := c.fencedAt(d, request).skip(ctx, s, d, ref, request)
-		mayWait := isConfirmed && ref.Attempt == 0 && d.Now.Sub(began).Abs() < skipPatience
+		mayWait := isConfirmed && ref.Attempt == 0 && !d.hasOutlastedSkip(first)
 		switch {
 		case store.IsDuplicateKey(err): // it has just become the head of its key
-		case mayWait && errors.Is(err, ErrRefused) && d.isRetriedSoon():
+		case mayWait && errors.Is(err, ErrRefused) && d.isRetriedSoon(s):
 			c.host.Enter(func() { err = c.host.Sleep(ctx, skipPause) })
 			if err != nil {
 				return Result{}, err
@@ -58,17 +60,37 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (Result, er
 }
 
 // A confirmed skip looks for a gap between two attempts for skipPatience, once in each skipPause.
+// It gives a replica up to followPatience to create the next attempt.
 const (
-	skipPatience = 5 * time.Second
-	skipPause    = 10 * time.Millisecond
+	skipPatience   = 5 * time.Second
+	skipPause      = 10 * time.Millisecond
+	followPatience = 15 * time.Second
 )
 
-// isRetriedSoon reports whether the delivery has failed before, and its attempt waits, or has begun
-// or ended just now. So a handler that hangs, and a replica that is gone, cause no wait.
-func (d storedDelivery) isRetriedSoon() bool {
+// hasOutlastedSkip reports whether a skip has looked for a gap long enough since it first read the
+// delivery. Time alone does not do: a stall can use it up before any gap has come.
+func (d storedDelivery) hasOutlastedSkip(first storedDelivery) bool {
+	const gaps = 2
+	waited := d.Now.Sub(first.Now).Abs()
+	hasMissedGaps := d.last().Number >= first.last().Number+gaps && d.halfDone() == ""
+	return waited >= 2*followPatience || (waited >= skipPatience && hasMissedGaps)
+}
+
+// isRetriedSoon reports whether the delivery has failed before, and its attempt waits, has begun
+// just now, or has ended within the three polls in which a replica follows it up. So a handler that
+// hangs, and a replica that is gone, cause no wait.
+func (d storedDelivery) isRetriedSoon(s subscription) bool {
 	now, last := d.summary(), d.last()
-	isRecent := d.Now.Sub(cmp.Or(last.EndedAt, last.StartedAt)) < skipPatience
+	patience := skipPatience
+	if last.Status == statusError {
+		patience = min(max(patience, 3*s.pollInterval()), followPatience)
+	}
+	isRecent := d.Now.Sub(cmp.Or(last.EndedAt, last.StartedAt)) < patience
 	return d.Status == statusPending && now.Error != nil && (now.State == Retrying || isRecent)
+}
+
+func (s subscription) pollInterval() time.Duration {
+	return cmp.Or(time.Duration(s.PollMs)*time.Millisecond, lifecycle.DefaultPollInterval)
 }
 
 // skip cancels the delivery as it was read.
@@ -142,7 +164,7 @@ func (c *Client) timeToDiscover(ctx context.Context, ref Ref) (limit time.Durati
 	all, err := read[subscription](ctx, c, store.Command{Collection: c.subscriptions, Filter: Scope{ref.Group, event.Topic}.match(isOfAGroup)})
 	for _, s := range all {
 		if event.Marked || event.Sequence.After(s.Cursor) {
-			limit = max(limit, 2*cmp.Or(time.Duration(s.PollMs)*time.Millisecond, lifecycle.DefaultPollInterval))
+			limit = max(limit, 2*s.pollInterval())
 		}
 	}
 	return limit, err

@@ -3,6 +3,7 @@ package operate
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -54,6 +55,13 @@ func (c *Client) addStandstill(ctx context.Context, s subscription, t *TopicStat
 	t.Stuck = found.Reason
 	if t.Cause != NoReplica {
 		t.StuckEvent = cmp.Or(found.Head.EventID, found.Head.Last.EventID)
+	}
+	if t.Head != "" && (t.Cause == Failing || (t.Blocked() && t.Retrying > 0)) {
+		head, _, err := c.resolve(ctx, Ref{Group: t.Group, EventID: t.Head}, summaryAttempts)
+		if err != nil && !errors.Is(err, ErrNotFound) { // it may have ended, and been deleted
+			return err
+		}
+		t.HeadError = head.summary().Error
 	}
 	t.HeldKeys = found.HeldKeys
 	t.HeldKeyCount = len(t.HeldKeys)

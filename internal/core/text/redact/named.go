@@ -60,7 +60,9 @@ func replaceValues(text string, pattern *regexp.Regexp, replace func(string) str
 			return done.String() + text
 		}
 		name, from, to := text[at[2]:at[3]], at[4], at[5]
-		if !IsSecretName(name) { // its value may be a command that has secrets
+		isSwitch := strings.HasPrefix(name, "no-") && text[at[3]] == ' ' // the next word is not its value
+		// The value of any other name may be a command that has secrets.
+		if isSwitch || !IsSecretName(name) {
 			done.WriteString(text[:from])
 			text = text[from:]
 			continue

@@ -79,6 +79,7 @@ func TestASecretIsMaskedBesideItsName(t *testing.T) {
 func TestCommandsAndPlansWithoutSecretsStayUsable(t *testing.T) {
 	for _, text := range []string{
 		"PWD=/src TOKEN_FILE=/run/token API_KEY=$KEY ./worker --uri-env MONGO --token --fast",
+		"--key is empty; --no-key selects the events without a key",
 		"fault crash process=a point=redis.set.token key=lock", `{"idempotency_key":"order-1","key":"a"}`,
 	} {
 		if got := Text(text); got != text {
