@@ -91,7 +91,7 @@ func runToFirstViolation(c explore.Case, watcher scenarios.Bug) (*scenarios.Run,
 	if err != nil || run.Journal.Events[len(run.Journal.Events)-1].Time < firstLook {
 		return run, err
 	}
-	// The workload may be in the middle of a handler or a transaction, so its closing is not judged.
+	// A handler or a transaction may be under way, so the early closing is not judged.
 	if slices.ContainsFunc(properties.Violations(run.Journal), func(v properties.Violation) bool { return !strings.HasPrefix(v.Property, "I13 ") }) {
 		return run, nil
 	}
