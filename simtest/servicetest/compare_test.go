@@ -64,6 +64,28 @@ func TestAmountBesideATokenIsCompared(t *testing.T) {
 	mustContain(t, table.String(), `+ POST mail.example/send.value.text: "You have paid 0 EUR. See https://shop.example/r/‹id›"`)
 }
 
+func TestAKeyIsKnownToTheWholeHost(t *testing.T) {
+	sending := func(secondKey string) opener {
+		return changed(onRedis(func(*redis.Client, *http.Request) error {
+			for _, call := range [][2]string{{"/send", "7"}, {"/track", secondKey}} {
+				request, _ := http.NewRequest("POST", "http://mail.example"+call[0], nil)
+				request.Header.Set("Idempotency-Key", call[1])
+				response, err := http.DefaultClient.Do(request)
+				if err != nil {
+					return err
+				}
+				response.Body.Close()
+				if response.StatusCode != http.StatusOK {
+					return errors.New(response.Status)
+				}
+			}
+			return nil
+		}, "/pay"), withKeys)
+	}
+	wantOutcomes(t, only(faults.Crash), sending("8"))
+	wantOutcomes(t, only(faults.Crash), sending("7"), "POST mail.example/track reuses its key with another body")
+}
+
 func TestAnotherBoundaryIsTheSameBody(t *testing.T) {
 	wantOutcomes(t, only(faults.Crash), changed(onRedis(func(*redis.Client, *http.Request) error { return postForm("Thanks") }, "/pay"), withKeys))
 }

@@ -113,13 +113,14 @@ type Service struct {
 	// Hosts names outside HTTP services, such as "bank.example". Each answers with the status 200
 	// and an empty object, unless it has a handler in Replies. Calls that get a status below 400
 	// are part of the outcome. Of a read, it has only whether it was made: GET, HEAD, OPTIONS, a
-	// GraphQL query, or a request for a token by client credentials. Equal PUTs or DELETEs count
-	// once.
+	// GraphQL query, or a request for a token by client credentials or a refresh token. Equal PUTs
+	// or DELETEs count once.
 	Hosts   []string
 	Replies map[string]http.Handler
 	// IdempotencyKeys has the header or the field, such as "Idempotency-Key", by which a host
-	// recognizes a repeat. The host then replays its answer, and the call does not count. A repeat
-	// with another body is an outcome, since a real host may refuse it.
+	// recognizes a repeat. The host then replays its answer, and the call does not count. It keeps
+	// a key for 24 hours. A call with that key and another body or path is an outcome, since a real
+	// host may refuse it.
 	IdempotencyKeys map[string]string
 	// Webhooks names the steps that the flow sends on behalf of a host, such as "POST /webhook". If
 	// one has an ID from an answer in Replies, it races with the step that has got that answer,

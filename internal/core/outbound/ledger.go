@@ -78,7 +78,7 @@ func (l *Ledger[Answer]) Find(call *Call) (found Relation, first Answer) {
 
 // precedence ends with the match that decides, if a call has several. Among equal ones the latest
 // does.
-var precedence = []Match{New, OtherContent, FreshKey, ExpiredKey, SameResource, SameKey, ReusedKey}
+var precedence = []Match{New, OtherContent, FreshKey, ExpiredKey, SameResource, ReusedKey, SameKey}
 
 func (c *Call) match(earlier *Call) Match {
 	hasKey := c.Key != "" && c.hasKeyOf(earlier)

@@ -58,9 +58,6 @@ type host struct {
 func (h *host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	call := outbound.HTTP(h.name, r, traffic.RawBodyOf(r))
 	call.UseKey(h.player.app.IdempotencyKeys[h.name])
-	if call.Key != "" { // a host of the test keeps its keys by path
-		call.Key = r.URL.Path + " " + call.Key
-	}
 	var answer *httptest.ResponseRecorder
 	h.player.Run.Serve(func([]*history.Call) { answer = h.knownAnswer(call) })
 	if answer == nil {
@@ -115,17 +112,18 @@ func (h *host) knownAnswer(call *outbound.Call) *httptest.ResponseRecorder {
 		traffic.Decline(answer)
 		return answer
 	}
+	call.At = time.Time{}.Add(h.player.Run.Now)
 	found, answer := h.ledger.Find(call)
-	if found.Match.HasEffect() {
-		return nil
-	}
 	switch found.Match {
+	case outbound.SameKey:
+		return answer
 	case outbound.ReusedKey: // that is an outcome, and a refusal would only add its consequences
 		h.reusedKeys[call.Record.Source] = true
-	case outbound.SameResource: // the test's handler may keep that resource, so it gets the call
-		return nil
+		if found.Name() == found.Earlier.Record.Source { // the answer of another endpoint would not fit
+			return answer
+		}
 	}
-	return answer
+	return nil // also for an equal PUT, since the test's handler may keep that resource
 }
 
 func (h *host) answered(r *http.Request, call *outbound.Call, answer *httptest.ResponseRecorder) {
