@@ -63,6 +63,7 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 					t.Errorf("%s: %v", page, err)
 				}
 			case strings.Contains(b.Text, "\nbefore the effect "): // tested in examples/webhook
+			case strings.Contains(b.Text, "api.stripe.com"): // tested in table_calls_test.go
 			case isOfFlakyExample(b): // tested in stress_documented_test.go
 			case strings.HasPrefix(b.Text, "ACL "): // tested in package redisstore
 			case strings.HasPrefix(b.Text, "serving the MongoDB model on "):

@@ -20,6 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/internal/testutil/loopback"
 )
@@ -37,7 +38,7 @@ func TestADoubledChargeFailsOnMongoDB(t *testing.T) {
 
 // wantFixed runs a table on a copy of an example for Node, in a network that has only loopback. It
 // must fail with some texts, and pass once the first diff of a page is applied.
-func wantFixed(t *testing.T, example, page string, wantFailure ...string) (passed string) {
+func wantFixed(t *testing.T, example, page string, wantFailure ...string) (failed, passed string) {
 	t.Helper()
 	if os.Getenv("FENCEPOST_NODE") == "" {
 		t.Skip("set FENCEPOST_NODE=1 to install the example's packages for Node")
@@ -55,14 +56,15 @@ func wantFixed(t *testing.T, example, page string, wantFailure ...string) (passe
 		"--worker", "node " + worker, "--publisher", "node " + filepath.Join(folder, "publish.mjs"), "--uri-env", "MONGODB_URI",
 		"--only", "crash-after-side-effect",
 	}
-	wantParts(t, wantIsolatedTable(t, exitViolated, flags...), wantFailure...)
+	failed = wantIsolatedTable(t, exitViolated, flags...)
+	wantParts(t, failed, wantFailure...)
 	_, fix, _ := strings.Cut(readFile(t, "../../"+page), "```diff\n-")
 	before, fix, _ := strings.Cut(fix, "\n+")
 	after, _, _ := strings.Cut(fix, "\n")
 	if err := os.WriteFile(worker, []byte(strings.Replace(readFile(t, worker), before, after, 1)), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	return wantIsolatedTable(t, exitHolds, flags...)
+	return failed, wantIsolatedTable(t, exitHolds, flags...)
 }
 
 func wantIsolatedTable(t *testing.T, wantExit int, flags ...string) string {
@@ -80,9 +82,10 @@ func TestTheREADMEsWorkerOnNodeChargesTwiceUntilItIsFixed(t *testing.T) {
 }
 
 func TestStripesSDKOnNodeChargesTwiceUntilItGetsAKey(t *testing.T) {
-	passed := wantFixed(t, "stripe", "docs/engine/chaos.md", "FAIL  doubled in POST api.stripe.com/v1/payment_intents",
-		"Each attempt has sent a new key")
-	wantParts(t, passed, "IT HOLDS: no check has failed. It rests on these hosts honouring idempotency keys: api.stripe.com.\n")
+	const page = "docs/engine/chaos.md"
+	failed, passed := wantFixed(t, "stripe", page, "Each attempt has sent a new key")
+	documented.BlockWith(t, "../../"+page, "FAIL  doubled in POST api.stripe.com").ExpectIn(t, failed)
+	documented.BlockWith(t, "../../"+page, "IT HOLDS: no check has failed. It rests on").ExpectIn(t, passed)
 }
 
 func TestAWorkerWithItsOwnAgentAFixedPortAndALongLeaseIsJudged(t *testing.T) {
