@@ -13,6 +13,7 @@ import (
 	"os"
 	"runtime"
 	"strconv"
+	"syscall"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -44,15 +45,36 @@ func launch(parent int, encodedFilter, path string, args []string) error {
 	}
 	unix.CloseOnExec(parent)
 	program := unix.SockFprog{Len: uint16(len(filter) / unix.SizeofSockFilter), Filter: (*unix.SockFilter)(unsafe.Pointer(&filter[0]))}
-	listener, _, errno := unix.RawSyscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER,
-		uintptr(unsafe.Pointer(&program)))
-	if errno != 0 {
-		return fmt.Errorf("this kernel or container gives no seccomp listener: %w", errno)
-	}
-	if err := unix.Sendmsg(parent, []byte{0}, unix.UnixRights(int(listener)), nil, 0); err != nil {
+	if err := install(parent, &program); err != nil {
 		return err
 	}
 	return fmt.Errorf("%s: %w", path, unix.Exec(path, args, os.Environ()))
+}
+
+// install applies a filter, and sends its listener to the parent. The scheduler must not run
+// between the two: a thread that it started would inherit the filter, and wait for an answer that
+// nobody can give yet. So the signal of preemption is blocked, and only raw system calls come
+// between.
+func install(parent int, program *unix.SockFprog) error {
+	rights := unix.UnixRights(0)
+	descriptor := (*int32)(unsafe.Pointer(&rights[unix.CmsgLen(0)]))
+	message := &unix.Msghdr{Iov: &unix.Iovec{Base: new(byte), Len: 1}, Iovlen: 1, Control: &rights[0]}
+	message.SetControllen(len(rights))
+	var blocked, usual unix.Sigset_t
+	blocked.Val[0] = 1 << (unix.SIGURG - 1)
+	if err := unix.PthreadSigmask(unix.SIG_BLOCK, &blocked, &usual); err != nil {
+		return err
+	}
+	listener, _, errno := syscall.RawSyscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER,
+		uintptr(unsafe.Pointer(program)))
+	if errno != 0 {
+		return fmt.Errorf("this kernel or container gives no seccomp listener: %w", errno)
+	}
+	*descriptor = int32(listener)
+	if _, _, errno := syscall.RawSyscall(unix.SYS_SENDMSG, uintptr(parent), uintptr(unsafe.Pointer(message)), 0); errno != 0 {
+		return errno
+	}
+	return unix.PthreadSigmask(unix.SIG_SETMASK, &usual, nil)
 }
 
 // architectures has the value by which a filter knows this processor's system calls.
