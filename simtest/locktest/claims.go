@@ -44,7 +44,8 @@ type Claims struct {
 // The invariants, for [simtest.Finding].
 const (
 	// OneHolder says that two processes never hold the lock at once, unless a fault can have cost
-	// one of them its lease. A skewed clock or a lost write is no excuse.
+	// one of them its lease. A skewed clock or a lost write is no excuse. Nor is one lost request
+	// or reply, if most of the lease was left then.
 	OneHolder = "the lock has one holder"
 	// Cancels is the claim of that name. It covers the holders that OneHolder excuses.
 	Cancels = "a holder's context ends before its lease"

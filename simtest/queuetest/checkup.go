@@ -25,8 +25,8 @@ type checkup struct {
 	worker, stopped string
 	// accompanied says that the options have kept the other worker from being stopped.
 	accompanied bool
-	// over says that the last round has ended.
-	over bool
+	// over says that the last round has ended, and hasBacklog that a backlog has followed it.
+	over, hasBacklog bool
 }
 
 // target returns the worker that alone can run the jobs of the current round, or "".
@@ -73,7 +73,7 @@ func (d *driver) nextRound() (done bool) {
 		}
 	default:
 		c.over = c.over || !d.chooseWorker(live)
-		return c.over && !d.awaitsRepeat()
+		return c.over && !d.beginBacklog(live) && !d.awaitsRepeat()
 	}
 	return false
 }
@@ -120,6 +120,34 @@ func (d *driver) leastProven(live []string) string {
 		return live[0]
 	}
 	return ""
+}
+
+// beginBacklog reports whether it has begun a round for a worker that may have lost a slot. Short
+// handlers may all end before its next poll, so the round keeps jobs waiting for more than
+// Recovery.
+func (d *driver) beginBacklog(live []string) bool {
+	const maxJobs = 200
+	c := &d.checkup
+	isSuspect := func(worker string) bool {
+		peak := d.run.Peak(worker)
+		return 0 < peak && peak < d.Slots && d.run.WasHit(worker)
+	}
+	if c.hasBacklog || d.LongestJob == 0 || !d.run.Usual.FillsSlots || !slices.ContainsFunc(live, isSuspect) {
+		return false
+	}
+	count := len(live) * d.Slots * int(d.Recovery/d.LongestJob+3)
+	if count > maxJobs {
+		return false
+	}
+	c.hasBacklog = true
+	long := later
+	long.takes = d.LongestJob
+	d.round++
+	c.jobs = nil
+	for range count {
+		c.jobs = append(c.jobs, d.release(long))
+	}
+	return true
 }
 
 // awaitsRepeat reports whether the run has to wait for a lease, to see whether a worker that a

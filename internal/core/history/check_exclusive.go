@@ -62,7 +62,7 @@ func ExclusiveTurns(f *Facts) (harms []Harm) {
 
 func (f *Facts) staleOf(o overlap) *Hold {
 	switch {
-	case f.MayHaveExpired(o.first, o.at):
+	case f.MayHaveExpired(o.first, o.at) && !f.outlivesLostCall(o):
 		return o.first
 	case f.mayPrecede(o.second, o.first):
 		return o.second

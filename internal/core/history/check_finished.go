@@ -44,7 +44,7 @@ func (f *Facts) within() string {
 // harmOfWaiting says what it means that a job has waited for too long. It may be nothing.
 func (f *Facts) harmOfWaiting(job *Key) Harm {
 	op, attempts, atStake := job.Ops[0], len(job.Holds), f.attemptsAtStake(job)
-	exhausted := f.MaxAttempts > 0 && attempts+atStake >= f.MaxAttempts
+	exhausted := f.MaxAttempts > 0 && attempts+f.unseenAttempts(job) >= f.MaxAttempts
 	switch {
 	case !op.IsDone():
 		return job.abandon(Halted, Recovers, fmt.Sprintf("Enqueue has not succeeded for %s %s", job.Name, f.within()))

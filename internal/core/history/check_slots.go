@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -22,13 +23,32 @@ func AtCapacity(f *Facts) (harms []Harm) {
 		return harms
 	}
 	for _, worker := range f.Live {
-		if peak := f.Peak(worker); 0 < peak && peak < f.Slots {
-			what := fmt.Sprintf("%s has run only %d of %d jobs at once; a LongestJob above Recovery would tell whether it can run more",
-				worker, peak, f.Slots)
-			harms = append(harms, Harm{Outcome: Unfilled, Subject: worker, What: what})
+		peak := f.Peak(worker)
+		if peak == 0 || peak >= f.Slots {
+			continue
 		}
+		harm := Harm{Outcome: Unfilled, Subject: worker, What: fmt.Sprintf("%s has run only %d of %d jobs at once", worker, peak, f.Slots)}
+		if f.Usual.FillsSlots && f.hasKeptWaiting(worker) {
+			harm.Breaks = HasSlots
+			harm.What += fmt.Sprintf(", although others have waited for more than %v (Claims.Recovery)", f.Recovery)
+		} else {
+			harm.What += "; a LongestJob above Recovery would tell whether it can run more"
+		}
+		harms = append(harms, harm)
 	}
 	return harms
+}
+
+// hasKeptWaiting reports whether a worker has begun a job of the checkup only after Recovery, and
+// has run others meanwhile.
+func (f *Facts) hasKeptWaiting(worker string) bool {
+	own := filter(f.HoldsSince(f.Checkup.Time), func(a *Hold) bool { return a.Process == worker && a.Key.IsOfCheckup() })
+	return slices.ContainsFunc(own, func(late *Hold) bool {
+		offered := late.Key.Ops[0].Offer.At.Time
+		return late == late.Key.Holds[0] && slices.ContainsFunc(own, func(a *Hold) bool {
+			return a.Begin.Time >= offered && f.IsQuiet(a.Begin.Time, late.Begin.Time)
+		})
+	})
 }
 
 // Peak returns the most jobs that a worker has run at once in the checkup.

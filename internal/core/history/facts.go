@@ -52,6 +52,8 @@ func (r Rules) LongWait() time.Duration { return max(15*time.Minute, 2*r.Recover
 type Usual struct {
 	// Unfair says that some process never gets the lock.
 	Unfair bool
+	// FillsSlots says that each worker has run as many jobs at once as it has slots.
+	FillsSlots bool
 	// Wait is the longest that idle workers have taken to begin, or 0 if that is not known.
 	Wait time.Duration
 	// Lease is that of the lock, or 0 if it is not known.

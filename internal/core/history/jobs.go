@@ -127,13 +127,28 @@ func (f *Facts) Awaits(job *Key) bool {
 // countless is more attempts than any job has.
 const countless = 1 << 20
 
-// attemptsAtStake returns how many attempts the faults may have cost a job, or added to it. A clock
-// that stays wrong can cut attempts short, but does not keep a job from starting.
+// attemptsAtStake returns how many attempts the faults may have cost a job, or added to it.
 func (f *Facts) attemptsAtStake(job *Key) int {
+	return f.attemptsOf(job, func(Interval) bool { return true })
+}
+
+// unseenAttempts returns how many attempts the faults may have used up without starting a handler.
+// A fault of the producer uses up none, and a brief one in a running attempt only that attempt.
+func (f *Facts) unseenAttempts(job *Key) int {
+	return f.attemptsOf(job, func(i Interval) bool {
+		isOfProducer := i.Process == job.Ops[0].Actor.Process && !slices.Contains(f.Live, i.Process)
+		isInAttempt := slices.ContainsFunc(job.Holds, func(a *Hold) bool { return a.Actor == i.Actor && a.isOpenAt(i.From) })
+		return i.Is(Global) || !(isOfProducer || (isInAttempt && !i.Is(Delays|Graceful|Wears|Corrupts|Lasts)))
+	})
+}
+
+// attemptsOf counts an attempt for each of some faults. A clock that stays wrong can cut attempts
+// short, but does not keep a job from starting.
+func (f *Facts) attemptsOf(job *Key, counts func(Interval) bool) int {
 	offered, count := job.Ops[0].Offer.At.Time, 0
 	for _, i := range f.Faults {
 		switch {
-		case !i.meets(offered, f.Now):
+		case !i.meets(offered, f.Now), !counts(i):
 		case i.Is(Corrupts) && i.Until < offered && len(job.Holds) == 0:
 		case i.Is(Exhausts):
 			return countless

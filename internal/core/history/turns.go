@@ -85,3 +85,15 @@ func (f *Facts) HasRecovered() bool { return len(f.HoldsSince(f.Over())) >= 2 }
 func (f *Facts) AwaitsTheRest() bool {
 	return !f.Usual.Unfair && f.Checkup.Time > 0 && f.HasRecovered() && len(f.HoldsSince(f.Checkup.Time)) > 0
 }
+
+// outlivesLostCall reports whether the first holder has only lost one call, and the second has then
+// had to wait for most of a lease, so that another renewal was due. A lock that is tied to its
+// connection is free at once.
+func (f *Facts) outlivesLostCall(o overlap) bool {
+	faults := f.cutsOff(o.first, o.at)
+	lost := faults[0]
+	isOneCall := len(faults) == 1 && lost.Is(OneCall) && !lost.Is(Delays|Wears|Lasts|Kills|Global)
+	waited := o.second.Begin.Time - max(lost.From.Time, o.second.Asked)
+	isSuccessor := o.second == o.first.next() // a later one has waited for the others too
+	return isOneCall && isSuccessor && lost.From.Time > o.first.Begin.Time && f.Usual.Lease > 0 && waited > f.Usual.Lease*2/3
+}

@@ -182,6 +182,7 @@ func (r *Run) Repeats(usual []Harm, invariant string) bool {
 func (r *Run) Learned(leases []time.Duration) history.Usual {
 	usual := history.Usual{Wait: r.UsualWait()}
 	usual.Unfair = slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.Outcome == history.Halted && h.Invariant == "" })
+	usual.FillsSlots = !slices.ContainsFunc(r.Harms, func(h Harm) bool { return h.Outcome == history.Unfilled })
 	for _, harm := range r.Harms {
 		if harm.ending != nil {
 			usual.Endings = append(usual.Endings, harm.ending.Ending)
