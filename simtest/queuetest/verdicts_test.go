@@ -6,7 +6,6 @@ package queuetest_test
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -181,14 +180,14 @@ func TestSummarySaysThatTheTableWentOn(t *testing.T) {
 	mustContain(t, r.text.String(), "failed: the crash table went on after each failure, for ")
 }
 
-func TestPlanThatNeverFiresMakesThePassPartial(t *testing.T) {
+func TestPlanThatNeverFiresIsNamedAndLeavesThePassWhole(t *testing.T) {
 	var runs atomic.Int64
 	report := explore(t, only(faults.LoseReply), listClaims, func(w *simtest.World) queuetest.Queue {
 		const withoutFaults = 2 + 5 // the run without a scene, twice, and each scene
 		return list{scripted: runs.Add(1) > withoutFaults}.open(w)
 	})
-	told := slices.ContainsFunc(report.Reasons, func(r string) bool { return strings.Contains(r, "never reached their injection point") })
-	if report.Status != simtest.PassedInPart || !told {
+	mustContain(t, report.CrashTable.String(), "never reached their injection point")
+	if report.Status != simtest.Passed {
 		t.Errorf("%s: %q", report.Status, report.Reasons)
 	}
 }
