@@ -20,6 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -160,8 +161,8 @@ func (c checkID) command(run []string) (command string, flags []string) {
 			tested = name
 		}
 		for _, setting := range info.Settings {
-			if setting.Key == "-tags" || setting.Key == "-race" {
-				build = append(build, setting.Key+"="+setting.Value)
+			if word := setting.Key + "=" + setting.Value; overlay.IsUsersFlag(word) {
+				build = append(build, redact.Text(word))
 			}
 		}
 	}

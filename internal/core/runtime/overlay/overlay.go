@@ -134,6 +134,17 @@ const NotRebuilt = "it was not available when the test was built"
 // noDebugInfo leaves out what takes much of the time to link, as go test itself does.
 const noDebugInfo = "-ldflags=-w"
 
+// noDWARF does the same for the compiler.
+const noDWARF = "-gcflags=all=-dwarf=false"
+
+// IsUsersFlag reports whether a setting of a binary's build, written as NAME=VALUE, is a flag that
+// can change the program, and that neither Go nor this package has added.
+func IsUsersFlag(setting string) bool {
+	name, _, _ := strings.Cut(setting, "=")
+	changesProgram := slices.Contains([]string{"-tags", "-race", "-ldflags", "-gcflags", "-asmflags", "-trimpath"}, name)
+	return changesProgram && setting != noDebugInfo && setting != noDWARF
+}
+
 // allPackages is the go command's pattern for the main module, or those of the workspace.
 const allPackages = "work"
 
@@ -179,7 +190,7 @@ func (b *build) addOverlay(tested string, progress io.Writer) error {
 	}
 	// Without the runtime, another flag would only keep Go from reusing the ordinary build.
 	if b.fallback == "" && !b.mayBeDebugged() {
-		b.flags = append(b.flags, "-gcflags=all=-dwarf=false") // a tenth of the compiler's time
+		b.flags = append(b.flags, noDWARF) // a tenth of the compiler's time
 	}
 	b.flags = append(b.flags, "-overlay="+file)
 	if err == nil && b.fallback == "" && b.compilesStd() {
