@@ -93,7 +93,7 @@ func nextDrop(random *rand.Rand) (fault faults.Fault, ok bool) {
 var rarePoints = []store.Point{
 	protocol.CreateCollection, protocol.CreateIndexes, protocol.PublishVerify,
 	protocol.EventRestamp, protocol.EventSettle, protocol.EventDoubt,
-	protocol.SubscriptionCreate, protocol.SubscriptionReplace, protocol.DiscoveryMark,
+	protocol.SubscriptionCreate, protocol.SubscriptionReplace, protocol.DiscoveryMark, protocol.ReconcileMark,
 	protocol.AttemptRelease, protocol.DeliveryFail, protocol.LeftoverEnd,
 	protocol.EventKeep, protocol.AttemptSnooze, protocol.SubscriptionRetire, protocol.SubscriptionInherit,
 	protocol.CollectLease, protocol.CollectRenew, protocol.CollectRelease, protocol.CollectGap,

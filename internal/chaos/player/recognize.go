@@ -64,6 +64,7 @@ var signatures = map[string][]signature{
 		{protocol.DiscoveryMark, "set:discoveredAt"},
 		{protocol.DiscoveryMark, "set:auditSequence"},
 		{protocol.DiscoveryMark, "set:undiscovered.foundBy"},
+		{protocol.ReconcileMark, "set:repairedUntil"},
 		{protocol.CollectGap, "set:undiscovered"},
 		{protocol.CollectGap, "set:expiringAt"},
 	},
