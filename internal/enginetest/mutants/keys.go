@@ -57,7 +57,7 @@ var ofKeys = []Mutant{
 		Workload: twoOfOneKey(scenarios.Work{}),
 		Source: []Rewrite{
 			{`Promote(e.Context, lifecycle.Map(batch,`, `Promote(e.Context, lifecycle.Map(batch[:0],`},
-			{`m.Promote(ctx, []lifecycle.Delivery{delivery})`, `m.Promote(ctx, nil)`},
+			{`true, m.Promote(ctx, []lifecycle.Delivery{delivery})`, `true, m.Promote(ctx, nil)`},
 			{`if !isBehind[delivery.ID] {`, `if !isBehind[delivery.ID] && !delivery.Key.Ordered {`},
 		},
 	},
