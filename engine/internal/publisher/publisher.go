@@ -84,8 +84,7 @@ func (p *Publisher) newEvent(topic string, message Message) lifecycle.NewEvent {
 
 // eventID returns a new ID, or the UUIDv8 of a key, so that the _id index deduplicates.
 //
-// The first byte is zero because reconciliation scans event IDs only up to the current UUIDv7. This
-// is a stored format: it must not change.
+// The latter's first byte is zero. This is a stored format: it must not change.
 func (p *Publisher) eventID(topic, key string) string {
 	if key == "" {
 		return p.Host.NewID()
