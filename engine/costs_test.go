@@ -131,7 +131,7 @@ func TestFailureCostsMatchGolden(t *testing.T) {
 	golden.Compare(t, "testdata/costs-of-failures.txt", failures.String())
 }
 
-func compareLost(t *testing.T, file string, generate func() ([]explore.Disturbed, error)) {
+func compareLost(t *testing.T, file string, generate func() ([]explore.Trial, error)) {
 	t.Helper()
 	lost, err := generate()
 	if err != nil {
@@ -139,7 +139,7 @@ func compareLost(t *testing.T, file string, generate func() ([]explore.Disturbed
 	}
 	total := newCosts()
 	for _, one := range lost {
-		total.add(t, one.Base.Workload, one.Plan())
+		total.add(t, one.Workload, one.Plan)
 	}
 	golden.Compare(t, file, total.String())
 }

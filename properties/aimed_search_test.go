@@ -21,6 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
@@ -67,11 +68,11 @@ func TestTheAimedSearchKillsNoListedMutant(t *testing.T) {
 		t.Run(fileNameOf(m), func(t *testing.T) {
 			t.Parallel()
 			search := &aimedSearch{t: t, mutant: m, random: rand.New(rand.NewPCG(*aimSeed, hashOf(m.String())))}
+			steps := *aimSteps
 			if isListed(harmless, m) {
-				search.run(starts[m], *aimSteps/10)
-			} else {
-				search.run(starts[m], *aimSteps)
+				steps /= 10
 			}
+			searchtest.Require(t, search.rounds(starts[m], steps))
 		})
 	}
 }
@@ -79,36 +80,31 @@ func TestTheAimedSearchKillsNoListedMutant(t *testing.T) {
 func TestTheEnginePassesEachKeptKillOnOtherSchedules(t *testing.T) {
 	long.Only(t) // the sweep runs each once
 	t.Parallel()
-	for _, c := range keptKills(t) {
-		passesOtherSchedules(t, c)
-	}
+	searchtest.Require(t, otherSchedules(keptKills(t)...))
 }
 
-// passesOtherSchedules guards against a false kill. Any mutant shifts the schedule, so a plan that
-// breaks the true engine on some schedules seems to kill mutants that have nothing to do with it.
-func passesOtherSchedules(t *testing.T, c explore.Case) bool {
-	c.Plan.Choices = nil
-	for range otherSeeds {
-		c.Seed++
-		run, err := c.Run(scenarios.Bug{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		found := properties.Violations(run.Journal)
-		run.Journal.Recycle()
-		if len(found) > 0 {
-			t.Errorf("the engine without a mutant violates %s\n%s", found[0], savedRun(t, c))
-			return false
+// otherSchedules guards against a false kill. Any mutant shifts the schedule, so a plan that breaks
+// the true engine on some schedules seems to kill mutants that have nothing to do with it.
+func otherSchedules(cases ...explore.Case) explore.Strategy {
+	var trials []explore.Trial
+	for _, c := range cases {
+		c.Plan.Choices = nil
+		for range otherSeeds {
+			c.Seed++
+			trials = append(trials, explore.Trial{Case: c})
 		}
 	}
-	return true
+	return explore.Once(trials...)
 }
 
 // startsOf probes the sweep and some random runs. Some checks are decisive in none of them, so it
 // also keeps runs that only send the mutant's command.
 func startsOf(t *testing.T, wanted func(commands.Mutant) bool) map[commands.Mutant][]explore.Case {
 	starts := map[commands.Mutant][]explore.Case{}
-	keep := func(runs []probedRun) {
+	known := explore.Once(explore.TrialsOf(knownCases(t)...)...)
+	for _, strategy := range []explore.Strategy{sweep.New(*aimSeed).Rounds, known, sweep.Random(*aimSeed, randomStarts).Rounds} {
+		var runs []probedRun
+		searchtest.Require(t, probing(strategy, wanted, func(round []probedRun) { runs = append(runs, round...) }))
 		for _, decisive := range []bool{true, false} {
 			for m, found := range runsByMutant(runs, decisive) {
 				for _, run := range spread(found, startsPerMutant) {
@@ -117,22 +113,6 @@ func startsOf(t *testing.T, wanted func(commands.Mutant) bool) map[commands.Muta
 			}
 		}
 	}
-
-	var swept []probedRun
-	for s := sweep.New(*aimSeed); len(s.Cases()) > 0; {
-		r := newRound(s.Cases(), wanted)
-		r.finish(t, s.Round(r.run))
-		swept = append(swept, r.probed...)
-	}
-	keep(swept)
-
-	cases := knownCases(t)
-	for i := range randomStarts {
-		cases = append(cases, explore.Random{Seed: *aimSeed}.Case(i))
-	}
-	r := newRound(cases, wanted)
-	r.finish(t, r.runAll())
-	keep(r.probed)
 	return starts
 }
 
@@ -156,21 +136,27 @@ type aimedSearch struct {
 	steps, runs int
 }
 
-func (a *aimedSearch) run(starts []explore.Case, steps int) {
-	if slices.ContainsFunc(starts, a.kills) {
-		return
-	}
-	for a.steps = 0; a.steps < steps; {
-		parent, ok := a.pickParent()
-		if !ok {
-			a.t.Fatalf("%s\n\thas no run of fewer than %d steps to start from", a.mutant, longestHunt)
-		}
-		if slices.ContainsFunc(a.childrenOf(parent), a.kills) {
+// rounds is the strategy of the search: the starts, and then the children of one run at a time.
+func (a *aimedSearch) rounds(cases []explore.Case, steps int) explore.Strategy {
+	rounds := func(yield func([]explore.Trial) bool) {
+		if !yield(explore.TrialsOf(cases...)) {
 			return
 		}
+		for a.steps = 0; a.steps < steps && !a.t.Failed(); {
+			parent, ok := a.pickParent()
+			if !ok {
+				a.t.Fatalf("%s\n\thas no run of fewer than %d steps to start from", a.mutant, longestHunt)
+			}
+			if !yield(explore.TrialsOf(a.childrenOf(parent)...)) {
+				return
+			}
+		}
+		a.t.Logf("%s\n\tafter %d runs: it changes only a result in %d, writes in %d, and handlers in %d",
+			a.mutant, a.runs, len(a.pools[changesResult]), len(a.pools[changesWrites]), len(a.pools[changesHandlers]))
 	}
-	a.t.Logf("%s\n\tsurvives %d runs: it changes only a result in %d, writes in %d, and handlers in %d",
-		a.mutant, a.runs, len(a.pools[changesResult]), len(a.pools[changesWrites]), len(a.pools[changesHandlers]))
+	return probing(rounds, func(m commands.Mutant) bool { return m == a.mutant }, func(runs []probedRun) {
+		_ = slices.ContainsFunc(runs, a.kills) // which fails the test
+	})
 }
 
 // pickParent gives each effect the same share, so the few runs that are close to harm get most
@@ -204,18 +190,11 @@ func (a *aimedSearch) simulate(c explore.Case, bug scenarios.Bug) *scenarios.Run
 	return run
 }
 
-// kills runs the case without the mutant, and with it if that would differ.
-func (a *aimedSearch) kills(c explore.Case) bool {
+// kills runs a case of the true engine again with the mutant, if that would differ.
+func (a *aimedSearch) kills(probed probedRun) bool {
 	a.runs++
-	probe := commands.NewProbe(func(m commands.Mutant) bool { return m == a.mutant })
-	healthy := a.simulate(c, scenarios.Bug{Decorate: probe.Wrap, Arriving: probe.Arriving})
-	defer healthy.Journal.Recycle()
-	if found := properties.Violations(healthy.Journal); len(found) > 0 {
-		a.t.Errorf("the engine without a mutant violates %s\n%s", found[0], savedRun(a.t, a.shrink(c, scenarios.Bug{}, found[0])))
-		return false
-	}
-	probed := probedRun{Case: c, steps: healthy.Journal.Steps(), took: healthy.Journal.Events[len(healthy.Journal.Events)-1].Time}
-	isDecisive, isSent := probe.Seen[a.mutant]
+	a.steps += probed.steps
+	isDecisive, isSent := probed.seen[a.mutant]
 	if !isSent || probed.steps >= longestHunt {
 		return false
 	}
@@ -230,6 +209,8 @@ func (a *aimedSearch) kills(c explore.Case) bool {
 		a.report(probed.limited(), violation)
 		return true
 	}
+	healthy := a.simulate(probed.Case, scenarios.Bug{})
+	defer healthy.Journal.Recycle()
 	reached := effectOf(healthy.Journal, mutated.Journal)
 	a.pools[reached] = append(a.pools[reached], probed)
 	return false
@@ -297,9 +278,7 @@ func (a *aimedSearch) report(c explore.Case, violation properties.Violation) {
 	if len(properties.Violations(a.simulate(smallest, scenarios.Bug{}).Journal)) == 0 {
 		c = smallest
 	}
-	if !passesOtherSchedules(a.t, c) {
-		return
-	}
+	searchtest.Require(a.t, otherSchedules(c))
 	text := fmt.Sprintf("%s# kills %s\n", savedRun(a.t, c), a.mutant)
 	a.t.Errorf("%s\n\tis listed, but run %d kills it: %s\nremove it from its list; -update keeps this run in %s:\n%s",
 		a.mutant, a.runs, violation, killsFolder, text)

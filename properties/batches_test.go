@@ -8,9 +8,10 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -32,7 +33,7 @@ func cutsAndLosses(j *journal.Journal) (cuts, losses int) {
 
 // A handoff is a success and the next claim. Only an outage may cost an attempt, and only one.
 func TestABatchOfAnOrderedTopicSurvivesEveryPairOfFaults(t *testing.T) {
-	onlyInWholeSearch(t)
+	searchtest.OnlyInWhole(t)
 	at := func(points ...store.Point) (all []faults.Fault) {
 		for _, point := range points {
 			for _, kind := range []faults.Kind{
@@ -57,34 +58,27 @@ func TestABatchOfAnOrderedTopicSurvivesEveryPairOfFaults(t *testing.T) {
 	load := scenarios.Workload{Replicas: 2, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{
 		Events: 6, Together: 6, Options: engine.SubscribeOptions{RetryDelay: time.Minute},
 	}}}
-	check := func(plan ...faults.Fault) *journal.Journal {
-		run, err := load.Run(faults.Plan{Faults: plan}, 1, scenarios.Bug{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if found := properties.Violations(run.Journal); len(found) > 0 {
-			t.Errorf("%v\n%s", explain(run.Journal, found[0]), run.Plan)
-		}
-		return run.Journal
-	}
+	var trials []explore.Trial
 	for _, first := range at(protocol.OrderHandoff) {
-		alone := check(first)
-		cuts, lost := cutsAndLosses(alone)
-		outage := first.Span > 0 && first.Kind != faults.LateCommand
-		if (cuts == 1) != (first.Kind == faults.PartialBatch) || lost > 1 || lost > 0 && !outage {
-			t.Errorf("%s: %d batches cut, %d attempts lost", first, cuts, lost)
-		}
-		for _, second := range at(protocol.OrderHandoff, protocol.AttemptRelease, protocol.AttemptSucceed) {
-			if !reaches(alone, second) {
-				continue // the run would be the same
+		alone := explore.Case{Workload: load, Seed: 1}.With(first)
+		trials = append(trials, explore.Trial{Case: alone, Then: func(o *explore.Outcome, _ *explore.Result) (both []explore.Trial) {
+			for _, second := range at(protocol.OrderHandoff, protocol.AttemptRelease, protocol.AttemptSucceed) {
+				if reaches(o.Journal, second) { // otherwise the run would be the same
+					both = append(both, explore.Trial{Case: alone.With(second)})
+				}
 			}
-			both := check(first, second)
-			if _, lost := cutsAndLosses(both); lost > 1 && second.Point == first.Point {
-				t.Errorf("%s; %s: %d attempts lost", first, second, lost)
-			}
-			both.Recycle()
-		}
+			return both
+		}})
 	}
+	searchtest.Require(t, explore.Once(trials...), func(o *explore.Outcome) {
+		cuts, lost := cutsAndLosses(o.Journal)
+		first, last := o.Plan.Faults[0], o.Plan.Faults[len(o.Plan.Faults)-1]
+		outage := first.Span > 0 && first.Kind != faults.LateCommand
+		isWrongAlone := (cuts == 1) != (first.Kind == faults.PartialBatch) || lost > 0 && !outage
+		if lost > 1 && last.Point == first.Point || len(o.Plan.Faults) == 1 && isWrongAlone {
+			t.Errorf("%d batches cut, %d attempts lost:\n%s", cuts, lost, o.Plan)
+		}
+	})
 }
 
 // reaches reports whether a run has the call at which a fault of any process would fire.

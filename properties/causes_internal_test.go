@@ -43,7 +43,7 @@ func TestAnExpectedReplyOfARealServerNeedsNoReport(t *testing.T) {
 			event.Step, event.Time, event.Process, event.Task = i, time.Duration(i)*time.Minute, 1, 7
 			j.Append(event)
 		}
-		if got := check(j, []Property{errorReporting})[0].Violations; len(got) != want {
+		if got := check(j, []Property{errorReporting}, true)[0].Violations; len(got) != want {
 			t.Errorf("%s: got %v, want %d violations", reply, got, want)
 		}
 	}

@@ -63,7 +63,7 @@ func TestClaimChecksTolerateRealEventOrders(t *testing.T) {
 			event.Step, event.Time = i, time.Duration(i)*3*time.Second
 			j.Append(event)
 		}
-		if got := check(j, []Property{c.property})[0].Violations; len(got) != c.violations {
+		if got := check(j, []Property{c.property}, true)[0].Violations; len(got) != c.violations {
 			t.Errorf("%s: got %v, want %d violations", c.name, got, c.violations)
 		}
 	}

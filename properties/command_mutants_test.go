@@ -52,7 +52,6 @@ type ledger struct {
 	survivors, neverDecisive []mutation.Equivalent
 	entries                  map[commands.Mutant]*entry
 	hints                    map[string]string
-	closed                   bool // no mutant is hunted
 }
 
 type entry struct {
@@ -89,14 +88,6 @@ func readList(t *testing.T, file string) []mutation.Equivalent {
 
 func isListed(list []mutation.Equivalent, m commands.Mutant) bool {
 	return slices.ContainsFunc(list, func(e mutation.Equivalent) bool { return e.Matches(m.String()) })
-}
-
-// wanted returns what the probes of a round look out for, or nil if they are not needed.
-func (l *ledger) wanted() func(commands.Mutant) bool {
-	if l.closed {
-		return nil
-	}
-	return l.isOpen
 }
 
 // isOpen reports whether further runs should look out for the mutant.

@@ -7,8 +7,8 @@ type Excuse struct {
 	Sentence, Page string
 }
 
-// Excuses lists every Excuse. Each use of one needs a row in excuses_test.go, with a case that it
-// excuses and a case just beyond its bound, which it must not excuse.
+// Excuses lists every Excuse. Each use of one needs a row in checkers/excuses_test.go, with a case
+// that it excuses and a case just beyond its bound, which it must not excuse.
 var Excuses []Excuse
 
 func excuse(name, page, sentence string) Excuse {
@@ -38,10 +38,11 @@ var (
 		"An event can run again if its `Publish` lasts longer than `HistoryRetention`")
 	byHand = excuse("change by hand", "docs/engine/operating.md", "Do not delete subscriptions, or remove leases by hand")
 
-	byPause     = excuse("pause", checksManual, "This holds unless one is paused beyond its lease")
-	byLostClaim = excuse("lost claim", checksManual, "ignores cancellation or loses its transaction")
-	byDataLoss  = excuse("data loss", checksManual, "or the store loses data")
-	byWindow    = excuse("known window", checksManual,
+	// Package guards uses these by their names.
+	_ = excuse("pause", checksManual, "This holds unless one is paused beyond its lease")
+	_ = excuse("lost claim", checksManual, "ignores cancellation or loses its transaction")
+	_ = excuse("data loss", checksManual, "or the store loses data")
+	_ = excuse("known window", checksManual,
 		"This holds unless the handler crashes or fails between the effect and storing its result")
 
 	// These two are limits of the checks, and not of the engine.

@@ -1,14 +1,15 @@
 package properties_test
 
 import (
-	"os"
-	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/calls"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -16,7 +17,7 @@ import (
 const apiResults = "I17 answers"
 
 func TestGeneratedCallsKillMutantsThatNoOtherInvariantSees(t *testing.T) {
-	onlyInWholeSearch(t)
+	searchtest.OnlyInWhole(t)
 	tried := 0
 	for _, m := range mutants.All {
 		if len(m.Workload.Calls) == 0 || len(m.Source) > 0 { // a rewrite needs a program of its own
@@ -32,7 +33,8 @@ func TestGeneratedCallsKillMutantsThatNoOtherInvariantSees(t *testing.T) {
 		}
 		// The generated scripts know nothing of the mutant's own.
 		kills := func(script calls.Script) bool {
-			return generatedCase{script: script, seed: 1, bug: m.Bug()}.violates(apiResults)
+			outcome, err := caseOf(script, 1).Judge(m.Bug())
+			return err == nil && outcome.Violates(apiResults)
 		}
 		if !slices.ContainsFunc(scripts(), kills) {
 			t.Errorf("%s survives the generated scripts", m.Name)
@@ -52,26 +54,21 @@ func TestGeneratedCallsShrinkToARunThatReplays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	small := generatedCase{script: script, seed: 1, bug: m.Bug()}.shrunk(apiResults)
-	if got, want := small.script.Lines(), []string{"open", "publish form=batch"}; !slices.Equal(got, want) {
+	result, err := explore.Search(explore.Once(explore.Trial{Case: caseOf(script, 1)}), m.Bug(), explore.Limits{})
+	if err != nil || len(result.Failures) == 0 {
+		t.Fatal("the mutant survives", err)
+	}
+	small := result.Failures[0].Shrink()
+	if got, want := small.Outcome.Workload.Calls, []string{"open", "publish form=batch"}; !slices.Equal(got, want) {
 		t.Errorf("shrunk to %q, want %q", got, want)
 	}
-	text, err := small.explain(t.TempDir())
-	command := regexp.MustCompile(`go run ./cmd/simrun replay (.+)`).FindStringSubmatch(text)
-	if err != nil || command == nil {
-		t.Fatalf("no command in %q: %v", text, err)
-	}
-	file, err := os.Open(command[1])
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	saved, err := savedrun.Read(file)
+	_, file, _ := strings.Cut(searchtest.Report(small.Outcome.Run, small.Violation), "replay FILE\":\n")
+	saved, err := savedrun.Read(strings.NewReader(file))
 	if err != nil {
 		t.Fatal(err)
 	}
 	again, err := saved.Again(m.Bug())
-	if err != nil || !violates(again, apiResults) {
+	if err != nil || !explore.Judge(again).Violates(apiResults) {
 		t.Errorf("the saved run does not fail again: %v", err)
 	}
 	healthy, err := saved.Again(scenarios.Bug{})
@@ -88,7 +85,7 @@ func TestGeneratedCallsAreDeterministic(t *testing.T) {
 	}
 	var hashes []string
 	for range 2 {
-		run, err := generatedCase{script: script, seed: 1}.run()
+		run, err := caseOf(script, 1).Run(scenarios.Bug{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,8 +2,6 @@ package properties_test
 
 import (
 	"flag"
-	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -17,9 +15,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/calls"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -42,8 +39,8 @@ func (s evenSource) Below(n int, name string) int {
 	return drawn % n
 }
 
-// draw gives rapid its seed directly. The seed of rapid.Check is a flag, which the random plans
-// change while they run in parallel.
+// draw gives rapid its seed directly. The seed of rapid.Check is a flag, which belongs to the
+// tests of the three guarantees.
 func draw[T any](seed int, generate func(calls.Source) T) T {
 	return rapid.Custom(func(t *rapid.T) T { return generate(evenSource{t}) }).Example(seed)
 }
@@ -58,72 +55,9 @@ var scripts = sync.OnceValue(func() (all []calls.Script) {
 	return all
 })
 
-// generatedCase is one run of a script.
-type generatedCase struct {
-	script calls.Script
-	plan   faults.Plan
-	seed   uint64
-	bug    scenarios.Bug
-}
-
-func (c generatedCase) run() (*scenarios.Run, error) {
-	return scenarios.Workload{Calls: c.script.Lines(), CloseAt: time.Hour}.Run(c.plan, c.seed, c.bug)
-}
-
-func (c generatedCase) violates(property string) bool {
-	run, err := c.run()
-	if err != nil {
-		return false
-	}
-	defer run.Journal.Recycle()
-	return violates(run, property)
-}
-
-// shrunk drops the faults, schedule, calls and arguments that a violation does not need.
-func (c generatedCase) shrunk(property string) generatedCase {
-	dropFaults := func() {
-		c.plan = scenarios.ShrinkFaults(c.plan, func(plan faults.Plan) bool {
-			return generatedCase{c.script, plan, c.seed, c.bug}.violates(property)
-		})
-	}
-	dropFaults()
-	if inOrder := (generatedCase{c.script, faults.Plan{Faults: c.plan.Faults}, c.seed, c.bug}); inOrder.violates(property) {
-		c = inOrder
-	}
-	c.script = calls.Shrink(c.script, func(script calls.Script) bool {
-		return generatedCase{script, c.plan, c.seed, c.bug}.violates(property)
-	})
-	dropFaults()
-	return c
-}
-
-// explain saves the run in a folder, and returns its violations, its calls and how to replay it.
-func (c generatedCase) explain(folder string) (string, error) {
-	run, err := c.run()
-	if err != nil {
-		return "", err
-	}
-	var saved strings.Builder
-	if err := savedrun.NewRegression(run).Write(&saved); err != nil {
-		return "", err
-	}
-	file, err := os.CreateTemp(folder, "fencepost-calls-*.txt")
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-	if _, err := file.WriteString(saved.String()); err != nil {
-		return "", err
-	}
-	var text strings.Builder
-	for _, verdict := range properties.Check(run.Journal) {
-		if len(verdict.Violations) > 0 {
-			fmt.Fprintln(&text, explain(run.Journal, verdict.Violations[0]))
-		}
-	}
-	fmt.Fprintf(&text, "the shrunk calls:\n\t%s\n", strings.Join(c.script.Lines(), "\n\t"))
-	fmt.Fprintf(&text, "replay: go run ./cmd/simrun replay %s\nthat file has:\n%s", file.Name(), &saved)
-	return text.String(), nil
+// caseOf returns the run of a script without faults.
+func caseOf(script calls.Script, seed uint64) explore.Case {
+	return explore.Case{Workload: scenarios.Workload{Calls: script.Lines(), CloseAt: time.Hour}, Seed: seed}
 }
 
 // mishap is the faults that one command meets, in order.
@@ -183,19 +117,11 @@ func everyMishap(script calls.Script, sites []search.Site) (plans [][]faults.Fau
 	return plans
 }
 
-// generatedResult is what the runs of one script have shown.
-type generatedResult struct {
-	judged         []string // the outcomes that the model has checked
-	planned, fired int      // faults
-	failed         generatedCase
-	violation      *properties.Violation
-}
-
 // plansOf returns every mishap for a solo or a sequel, and random faults for every fifth of the
 // drawn scripts. The quick run has only the second kind.
 func plansOf(i int, script calls.Script, sites []search.Site) [][]faults.Fault {
 	switch {
-	case i >= len(scripts()) && !*whole:
+	case i >= len(scripts()) && !*searchtest.Whole:
 		return nil
 	case i >= len(scripts()):
 		return everyMishap(script, sites)
@@ -205,46 +131,18 @@ func plansOf(i int, script calls.Script, sites []search.Site) [][]faults.Fault {
 	return nil
 }
 
-// tryScript runs a script without faults, and then with its plans, until a run fails.
-func tryScript(i int, script calls.Script) (result generatedResult, err error) {
-	c := generatedCase{script: script, seed: uint64(seedOf(i))}
+// trialOf runs a script without faults, and then with its plans.
+func trialOf(i int, script calls.Script) explore.Trial {
+	c := caseOf(script, uint64(seedOf(i)))
 	if i%2 == 1 {
-		c.plan.Schedule = faults.Seeded
+		c.Plan.Schedule = faults.Seeded
 	}
-	sites, err := result.try(c)
-	if err != nil {
-		return result, err
-	}
-	for _, aimed := range plansOf(i, script, sites) {
-		if result.violation != nil {
-			break
+	return explore.Trial{Case: c, Then: func(o *explore.Outcome, _ *explore.Result) (next []explore.Trial) {
+		for _, aimed := range plansOf(i, script, search.Calls(o.Journal.Core())) {
+			next = append(next, explore.Trial{Case: c.With(aimed...)})
 		}
-		c.plan.Faults = aimed
-		if _, err := result.try(c); err != nil {
-			return result, err
-		}
-	}
-	return result, nil
-}
-
-func (r *generatedResult) try(c generatedCase) ([]search.Site, error) {
-	run, err := c.run()
-	if err != nil {
-		return nil, err
-	}
-	defer run.Journal.Recycle()
-	r.planned += len(c.plan.Faults)
-	r.fired += len(c.plan.Faults) - len(run.Unstruck)
-	for _, event := range run.Journal.Events {
-		if remark, ok := event.Data.(*journal.Remark); ok && remark.Text == calls.Judged {
-			r.judged = append(r.judged, remark.Detail)
-		}
-	}
-	if found := properties.Violations(run.Journal); len(found) > 0 {
-		r.failed = c
-		r.violation = &found[0]
-	}
-	return search.Calls(run.Journal.Core()), nil
+		return next
+	}}
 }
 
 // outcomes are those that the model must have checked, so that no call is only ever refused.
@@ -273,46 +171,28 @@ const quickScripts = 30
 func TestGeneratedCallsKeepEveryInvariant(t *testing.T) {
 	t.Parallel()
 	all := slices.Concat(scripts(), calls.Solos(scripts()), calls.Sequels())
-	if !*whole {
+	if !*searchtest.Whole {
 		all = all[:quickScripts]
 	}
-	results := make([]generatedResult, len(all))
-	err := explore.Each(len(all), func(i int) (err error) {
-		results[i], err = tryScript(i, all[i])
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
+	var trials []explore.Trial
+	for i, script := range all {
+		trials = append(trials, trialOf(i, script))
 	}
-	judged, reported := map[string]int{}, map[string]bool{}
-	var planned, fired, failing int
-	for _, result := range results {
-		planned += result.planned
-		fired += result.fired
-		for _, outcome := range result.judged {
-			judged[outcome]++
-		}
-		if result.violation == nil {
-			continue
-		}
-		failing++
-		if property := result.violation.Property; !reported[property] {
-			reported[property] = true
-			text, err := result.failed.shrunk(property).explain(os.TempDir())
-			if err != nil {
-				t.Fatal(err)
+	judged, planned, fired := map[string]int{}, 0, 0
+	searchtest.Require(t, explore.Once(trials...), func(o *explore.Outcome) {
+		planned += len(o.Plan.Faults)
+		fired += len(o.Plan.Faults) - len(o.Unstruck)
+		for _, event := range o.Journal.Events {
+			if remark, ok := event.Data.(*journal.Remark); ok && remark.Text == calls.Judged {
+				judged[remark.Detail]++
 			}
-			t.Error(text)
 		}
-	}
-	if t.Failed() {
-		t.Fatalf("%d of %d scripts fail; the first for each invariant is shown", failing, len(all))
-	}
+	})
 	t.Logf("%d scripts; %d of %d faults have fired; the model has checked %v", len(all), fired, planned, judged)
 	if fired <= planned/2 {
 		t.Errorf("only %d of %d faults have fired", fired, planned)
 	}
-	if !*whole {
+	if !*searchtest.Whole {
 		return
 	}
 	for _, kind := range calls.Kinds {

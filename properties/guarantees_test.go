@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -18,6 +19,8 @@ import (
 // The three guarantees, as properties. Each test draws a workload and its faults, runs the real
 // engine under them in virtual time, and judges the run's journal. rapid shrinks a failure, and its
 // flags work: -rapid.checks=10000 draws more runs, and -rapid.seed=0 new ones.
+
+const lease = 30 * time.Second // the default LockTimeout
 
 // However workers race or die, there is one record of each delivery and attempt, and whatever a
 // crash leaves half done is repaired in time. That is invariant I2, in i02_uniqueness.go.
@@ -108,10 +111,10 @@ func check(t *testing.T, guarantee, exercise string, shows func(*scenarios.Run) 
 	rapid.Check(t, func(t *rapid.T) {
 		run := simulate(t, draw(t))
 		if found := properties.Violations(run.Journal); len(found) > 0 {
-			t.Fatal(report(run, found[0]))
+			t.Fatal(searchtest.Report(run, found[0]))
 		}
 		runs++
-		if shows(run) && verdictOf(run.Journal, guarantee).Status() == properties.Held {
+		if shows(run) && searchtest.VerdictOf(run.Journal, guarantee).Status() == properties.Held {
 			exercised++
 		}
 	})

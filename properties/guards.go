@@ -1,420 +1,80 @@
 package properties
 
+// How the invariants of package guards take part in a check.
+
 import (
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/internal/protocol/document"
-	"github.com/fencepost-sim/fencepost/sim"
+	"github.com/fencepost-sim/fencepost/properties/guards"
 )
 
-// Guarded lists the invariants of guarded handlers. U and D always hold; C holds unless a fault
-// that its statement excludes is injected.
-var Guarded = []Property{
-	owned, replayed, scoped, unwedged, releasedLate, confirmed, patient, oneKey, exactlyOnce, atMostOne, noOverlap,
-	storedResult, oneEffect,
-}
-
-// The stores of guards, as scenarios name them.
-const (
-	inRedis         = "redis"
-	inPostgres      = "postgres"
-	inPostgresAlone = "postgres-claim-alone"
-	inMongoDB       = "mongodb"
-)
-
-// applicable lists the properties of the run: of the engine, and of its guard if there is one.
-func applicable(j *journal.Journal) []Property {
-	store := storeOf(j)
-	if store == "" {
-		return All
+// Guarded lists the invariants of guarded handlers.
+var Guarded = func() (all []Property) {
+	for _, g := range guards.All {
+		all = append(all, Property{
+			ID: g.ID, Name: g.Name, Statement: g.Statement, Stores: g.Stores, SkipsCommands: g.SkipsCommands,
+			New: func() Checker { return guardChecker(g.Check) },
+		})
 	}
-	return append(slices.Clone(All),
-		slices.DeleteFunc(slices.Clone(Guarded), func(p Property) bool { return !slices.Contains(p.Stores, store) })...)
-}
-
-// storeOf returns the store of the run's guards, or "" if there are none.
-func storeOf(j *journal.Journal) string {
-	i := slices.IndexFunc(j.Events, func(e journal.Event) bool { return e.Kind == journal.GuardOpened })
-	if i < 0 {
-		return ""
-	}
-	return j.Events[i].Data.(*journal.Guard).Store
-}
+	return all
+}()
 
 // Everything lists the properties of deliveries, then those of guards.
 func Everything() []Property { return slices.Concat(All, Guarded) }
 
-// Guards is the state of the guards and their stores.
-type Guards struct {
-	Store      string // "redis", "mongodb", "postgres" or "postgres-claim-alone"
-	Lease      time.Duration
-	Executions []*Execution // every start, in order
-	DataLost   bool         // the store has lost writes
-	// What the current event did in Redis, if anything.
-	Script *Script        // a script was applied
-	Claim  *Change[Claim] // a record changed
-
-	records  map[string]Claim
-	owners   map[string]*owner     // by token
-	last     Script                // the last one applied
-	requests map[int]*guardClaim   // by task
-	gaveUp   map[int]time.Duration // by task: when its claim failed without a reply
-	clockSet bool                  // Redis's clock was changed
-
-	faultedUntil map[int]time.Duration // until when a fault kept a process, or any, from the store
-	refusedUntil time.Duration         // until when the store refused commands, or zero
-	pausedUntil  map[int]time.Duration // until when a process, or one of its calls, was paused
-	frozenUntil  map[int]time.Duration // until when a process was frozen
-	ofHandler    map[int]*Execution    // the last execution of each task
-	waiting      map[int]bool          // by task: its last claim was neither granted nor replayed
-	// nested holds the tasks that have claimed a key within another claim, as a group does for one
-	// that it has replaced. The value says whether an inner claim was replayed.
-	nested map[int]bool
+// applicable lists the properties of the run: of the engine, and of its guard if there is one.
+func applicable(j *journal.Journal) []Property {
+	store := guards.StoreOf(j)
+	return slices.DeleteFunc(Everything(), func(p Property) bool { return len(p.Stores) > 0 && !slices.Contains(p.Stores, store) })
 }
 
-// Script is a script that Redis has run.
-type Script struct {
-	Name, Key, Token, Reply string
-	Fence                   int64 // the fencing token of a granted claim
+type guardChecker func(*guards.State, *journal.Event)
+
+func (check guardChecker) Observe(s *State, event *journal.Event) { check(s.guards, event) }
+
+func (guardChecker) Finish(*State) {}
+
+// guardedRun implements guards.Run.
+type guardedRun struct{ *State }
+
+func (r guardedRun) Checked()                                    { r.checked() }
+func (r guardedRun) LifeOf(event *journal.Event) int             { return r.Author(event).Life }
+func (r guardedRun) OriginOf(group, topic string) string         { return r.originOf(group, topic) }
+func (r guardedRun) IsTimeout(cause string) bool                 { return causeTimeout.begins(cause) }
+func (r guardedRun) IsLostClaim(cause string) bool               { return causeClaimLost.in(cause) }
+func (r guardedRun) Virtual(date any) time.Duration              { return r.virtual(date) }
+func (r guardedRun) Earliest(t time.Duration) time.Duration      { return r.earliest(t) }
+func (r guardedRun) LongestLease() time.Duration                 { return r.longestLease() }
+func (r guardedRun) ReconnectDelay() time.Duration               { return r.reconnectDelay() }
+func (r guardedRun) StalledSince(p int, from time.Duration) bool { return r.stalledSince(p, from) }
+
+func (r guardedRun) Excused(name string, condition bool) bool {
+	return r.excused(Excuses[slices.IndexFunc(Excuses, func(e Excuse) bool { return e.Name == name })], condition)
 }
 
-// Claim is a record in Redis.
-type Claim struct {
-	State      string // "P" pending, "C" completed, empty if there is none
-	Token      string
-	LeaseUntil time.Duration
-}
-
-// owner is the holder of a claim token.
-type owner struct {
-	Claimer
-	key       string
-	idleSince time.Duration // when work under the claim stopped
-	working   bool
-	encloses  bool          // its work is a further claim
-	late      time.Duration // how long after the owner gave up the claim was granted
-}
-
-// guardClaim is a task's latest claim request.
-type guardClaim struct {
-	token    string
-	reply    string
-	answered bool
-}
-
-// Execution is one run of a guarded handler.
-type Execution struct {
-	Process, Life, Task int
-	EventID             string
-	Group, Topic        string
-	Key, Token          string
-	Started             time.Duration
-	Returned, Died      bool
-	Error               string
-	Cancelled           bool // cancelled because its claim was lost
-	Effects             int
-	Completed           bool // its outcome is stored
-}
-
-// Over reports whether the execution has returned or died.
-func (x *Execution) Over() bool { return x.Returned || x.Died }
-
-// isFor reports whether the execution handles this event for this group, or one in its succession.
-func (x *Execution) isFor(s *State, group, topic, event string) bool {
-	return x.Topic == topic && x.EventID == event && s.originOf(x.Group, topic) == s.originOf(group, topic)
-}
-
-// newGuards returns nil if there is no store.
-func newGuards(store string) *Guards {
-	if store == "" {
+func (r guardedRun) Running(event *journal.Event) *guards.Handler {
+	h := r.State.Running(event)
+	if h == nil {
 		return nil
 	}
-	return &Guards{
-		Store:   store,
-		records: map[string]Claim{}, owners: map[string]*owner{}, requests: map[int]*guardClaim{},
-		faultedUntil: map[int]time.Duration{}, gaveUp: map[int]time.Duration{},
-		pausedUntil: map[int]time.Duration{}, frozenUntil: map[int]time.Duration{}, ofHandler: map[int]*Execution{},
-		waiting: map[int]bool{}, nested: map[int]bool{},
+	return &guards.Handler{
+		EventID: h.EventID, Group: h.Group, Topic: h.Topic, Number: h.Number, Started: h.Started, Cancelled: h.Cancelled, Error: h.Error,
 	}
 }
 
-// applyToGuards updates s.Guards with an event.
-func (s *State) applyToGuards(event *journal.Event) {
-	g := s.Guards
-	if g == nil {
-		return
-	}
-	g.Script, g.Claim = nil, nil
-	switch event.Kind {
-	case journal.GuardOpened:
-		g.Lease = event.Data.(*journal.Guard).Lease
-	case journal.ExecutionStarted:
-		g.start(s, event, event.Data.(*journal.Attempt))
-	case journal.ExecutionEnded:
-		g.end(s, event, event.Data.(*journal.Attempt).Error)
-	case journal.ExecutionCancelled:
-		// Losing the engine's lease does not affect the claim.
-		if x := g.running(event); x != nil {
-			x.Cancelled = causeClaimLost.in(event.Data.(*journal.Attempt).Error) || g.wasFaulted(s, x.Process, x.Started)
-		}
-	case journal.EffectPerformed:
-		if x := g.running(event); x != nil {
-			x.Effects++
-		}
-	case journal.ProcessClosing:
-		g.stopReleasing(event.Process)
-	case journal.ProcessDied:
-		g.stopReleasing(event.Process)
-		g.died(s, event)
-		g.endEnclosingClaims(s, func(o *owner) bool { return o.Process == event.Process })
-	case journal.FaultStruck:
-		g.faultInjected(event, event.Data.(*journal.Fault))
-	case journal.ScriptRan:
-		g.scriptRan(s, event, event.Data.(*journal.Script))
-	case journal.Applied:
-		if reply := event.Data.(*journal.Reply); reply.Point == "postgres.claim" {
-			g.postgresClaimed(event.Task, reply)
-		}
-	case journal.Issued:
-		delete(g.gaveUp, event.Task)
-		if event.Data.(*journal.Command).Point == "redis.claim" {
-			g.noteEnclosingClaim(event.Task)
-			delete(g.requests, event.Task)
-		}
-	case journal.Answered:
-		reply := event.Data.(*journal.Reply)
-		if reply.Point == "redis.claim" && reply.Error != "" {
-			g.gaveUp[event.Task] = event.Time
-		}
-		if a := g.requests[event.Task]; a != nil && (reply.Point == "redis.claim" || reply.Point == "postgres.claim") {
-			a.answered = reply.Error == ""
-		}
-		g.noteWaiting(event.Task, reply)
-	case journal.HandlerEnded:
-		g.endEnclosingClaims(s, func(o *owner) bool { return o.Task == event.Task })
-	case journal.Wrote, journal.Deleted:
-		switch write := event.Data.(*journal.Write); {
-		case write.Collection == sim.RedisCollection:
-			g.changed(s, write)
-		case write.Collection == sim.PostgresCollection && event.Kind == journal.Deleted:
-			g.DataLost = true // sweeps are not journaled
+func (r guardedRun) WorkOf(delivery string) guards.Work {
+	d := r.DeliveryOf(delivery)
+	return guards.Work{Origin: r.originOf(d.Group, d.Topic), EventID: d.EventID}
+}
+
+func (r guardedRun) EffectsOf(delivery string) (count int) {
+	work := r.WorkOf(delivery)
+	for _, h := range r.Handlers {
+		if h.EventID == work.EventID && r.originOf(h.Group, h.Topic) == work.Origin {
+			count += h.Effects
 		}
 	}
-}
-
-func (g *Guards) start(s *State, event *journal.Event, attempt *journal.Attempt) {
-	x := &Execution{
-		Process: event.Process, Life: s.Life(event.Process), Task: event.Task, EventID: attempt.Event,
-		Group: attempt.Group, Topic: attempt.Topic,
-		Key: attempt.Claim.Key, Token: attempt.Claim.Token, Started: event.Time,
-	}
-	g.Executions = append(g.Executions, x)
-	g.ofHandler[event.Task] = x
-	if o := g.owners[x.Token]; o != nil {
-		o.working = true
-	}
-}
-
-func (g *Guards) end(s *State, event *journal.Event, problem string) {
-	if x := g.running(event); x != nil {
-		x.Returned, x.Error = true, problem
-		g.workStopped(s, x)
-	}
-}
-
-func (g *Guards) workStopped(s *State, x *Execution) {
-	if o := g.owners[x.Token]; o != nil {
-		o.working, o.idleSince = false, s.Now
-	}
-}
-
-// stopReleasing records that the process will release no more late claims.
-func (g *Guards) stopReleasing(process int) {
-	for _, o := range g.owners {
-		if o.Process == process {
-			o.late = 0
-		}
-	}
-}
-
-func (g *Guards) died(s *State, event *journal.Event) {
-	for _, x := range g.Executions {
-		if x.Process == event.Process && !x.Returned && !x.Died {
-			x.Died = true
-			g.workStopped(s, x)
-		}
-		if x.Process == event.Process && x.Life == s.Life(event.Process) && !x.Completed {
-			x.Died = true // it returned, but died before storing its outcome
-		}
-	}
-}
-
-// running returns the execution in the event's task, or nil.
-func (g *Guards) running(event *journal.Event) *Execution {
-	x := g.ofHandler[event.Task]
-	if x == nil || x.Over() {
-		return nil
-	}
-	return x
-}
-
-// OfHandler returns the task's last execution if it started at or after since, or nil.
-func (g *Guards) OfHandler(task int, since time.Duration) *Execution {
-	if x := g.ofHandler[task]; x != nil && x.Started >= since {
-		return x
-	}
-	return nil
-}
-
-// byToken returns the execution under the claim, or nil.
-func (g *Guards) byToken(token string) *Execution {
-	i := slices.IndexFunc(g.Executions, func(x *Execution) bool { return x.Token == token })
-	if i < 0 || token == "" {
-		return nil
-	}
-	return g.Executions[i]
-}
-
-// mayStoreResult reports whether a successful execution entitles the claim's owner to store a
-// result. It ran under this claim, or under an earlier claim of the same key and process that was
-// swept or lost, so that the key was claimed again only to store the result.
-func (g *Guards) mayStoreResult(token string) bool {
-	if x := g.byToken(token); x != nil {
-		return x.succeeded()
-	}
-	o := g.owners[token]
-	if o != nil && g.innerClaimSucceeded(o.Task) {
-		return true
-	}
-	return o != nil && slices.ContainsFunc(g.Executions, func(x *Execution) bool {
-		earlier := g.owners[x.Token]
-		return earlier != nil && earlier.key == o.key && earlier.Process == o.Process && earlier.Life == o.Life && x.succeeded()
-	})
-}
-
-func (x *Execution) succeeded() bool { return x.Returned && x.Error == "" }
-
-// faultInjected records the exemptions that a fault causes.
-func (g *Guards) faultInjected(event *journal.Event, fault *journal.Fault) {
-	switch fault.Kind {
-	case faults.Freeze, faults.Stall:
-		g.pausedUntil[event.Process] = max(g.pausedUntil[event.Process], event.Time+fault.Span)
-		if fault.Kind == faults.Freeze {
-			g.frozenUntil[event.Process] = max(g.frozenUntil[event.Process], event.Time+fault.Span)
-		}
-	case faults.RedisFailover:
-		g.DataLost, g.clockSet = true, g.clockSet || fault.Span != 0
-	case faults.PostgresFailover:
-		g.cutOff(anyProcess, event.Time) // it drops every connection
-	case faults.Partition:
-		g.cutOff(event.Process, event.Time+fault.Span)
-	case faults.Refuse, faults.Conflict, faults.LoseCall, faults.LoseReply:
-		switch ofStore := strings.HasPrefix(fault.Point, "redis.") || strings.HasPrefix(fault.Point, "postgres.") ||
-			fault.Point == protocol.Effect; {
-		case ofStore && fault.Kind == faults.Refuse:
-			g.cutOff(anyProcess, event.Time+fault.Span) // the server refuses every process
-			g.refusedUntil = max(g.refusedUntil, event.Time+fault.Span)
-		case ofStore:
-			g.cutOff(event.Process, event.Time)
-		}
-	}
-}
-
-// anyProcess stands for all processes in Guards.faultedUntil.
-const anyProcess = -1
-
-func (g *Guards) cutOff(process int, until time.Duration) {
-	if before, known := g.faultedUntil[process]; !known || until > before {
-		g.faultedUntil[process] = until
-	}
-}
-
-// wasFaulted reports whether a fault has kept the process from the store since it requested a claim
-// that it had at the given time.
-func (g *Guards) wasFaulted(s *State, process int, claimed time.Duration) bool {
-	since := s.earliest(claimed) - max(g.Lease, s.longestLease()) - s.reconnectDelay()
-	return slices.ContainsFunc([]int{process, anyProcess}, func(p int) bool {
-		until, faulted := g.faultedUntil[p]
-		return faulted && until >= since
-	})
-}
-
-// Paused reports whether the execution or one of its calls was paused, or its process stalled.
-// It may then have outlived its lease without being cancelled in time.
-func (g *Guards) Paused(s *State, x *Execution) bool {
-	until, paused := g.pausedUntil[x.Process]
-	return s.stalledSince(x.Process, x.Started-g.Lease) || paused && until >= x.Started
-}
-
-// Frozen reports whether the execution's process was frozen or stalled. A delayed call does not
-// count: the guard can still cancel the execution in time.
-func (g *Guards) Frozen(s *State, x *Execution) bool {
-	until, frozen := g.frozenUntil[x.Process]
-	return s.stalledSince(x.Process, x.Started-g.Lease) || frozen && until >= x.Started
-}
-
-// postgresClaimed records the reply to a claim in PostgreSQL.
-func (g *Guards) postgresClaimed(task int, reply *journal.Reply) {
-	g.requests[task] = &guardClaim{reply: "duplicate"}
-	if reply.Documents == 1 && reply.Error == "" {
-		g.requests[task].reply = "claimed"
-	}
-}
-
-// scriptRan records a Redis script.
-func (g *Guards) scriptRan(s *State, event *journal.Event, script *journal.Script) {
-	g.last = Script{Name: script.Name, Key: script.Key, Token: first(script.Arguments), Reply: first(script.Reply)}
-	g.Script = &g.last
-	if script.Name == "claim" {
-		if len(script.Reply) > 1 {
-			// zero if it was not granted
-			g.last.Fence, _ = strconv.ParseInt(script.Reply[1], 10, 64)
-		}
-		g.redisClaimed(s, event)
-	}
-}
-
-func (g *Guards) redisClaimed(s *State, event *journal.Event) {
-	// An abandoned claim can be applied late, and must not overwrite a granted one.
-	if a := g.requests[event.Task]; a == nil || !g.Granted(a.reply) {
-		g.requests[event.Task] = &guardClaim{token: g.last.Token, reply: g.last.Reply}
-	}
-	if g.owners[g.last.Token] == nil && g.Granted(g.last.Reply) {
-		o := &owner{Claimer: s.Author(event), key: g.last.Key, idleSince: event.Time}
-		if at, late := g.gaveUp[event.Task]; late {
-			o.late = max(event.Time-at, 1)
-		}
-		g.owners[g.last.Token] = o
-	}
-}
-
-// Granted reports whether the reply grants the claim.
-func (g *Guards) Granted(reply string) bool { return reply == "claimed" || reply == "takeover" }
-
-func first(list []string) string {
-	if len(list) == 0 {
-		return ""
-	}
-	return list[0]
-}
-
-func (g *Guards) changed(s *State, write *journal.Write) {
-	before := g.records[write.Key]
-	after := Claim{ // zero if it was deleted
-		State: document.Text(write.Document, "state"), Token: document.Text(write.Document, "token"),
-		LeaseUntil: s.virtual(document.Get(write.Document, "leaseUntil")),
-	}
-	g.records[write.Key] = after
-	g.Claim = &Change[Claim]{&before, &after}
-	for _, x := range g.Executions {
-		if x.Token == after.Token && x.Token != "" && after.State == "C" {
-			x.Completed = true
-		}
-	}
+	return count
 }

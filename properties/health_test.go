@@ -6,7 +6,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -54,24 +53,4 @@ func namesAndPasses(run *scenarios.Run) bool {
 		}
 	}
 	return names && passes
-}
-
-// healthBounds takes a run in which Health misses a blocked key, and lets a fault explain that.
-func healthBounds(t *testing.T) []bound {
-	blocked := scenarios.Workload{
-		HealthEvery: 2 * time.Minute, CloseAt: 3 * time.Minute, RunUntil: 3 * time.Minute,
-		Topics: []scenarios.TopicLoad{{Do: scenarios.Work{FailUntil: time.Hour}}},
-	}
-	var call journal.Event
-	silenced := edited(recorded(t, blocked, scenarios.Bug{}), func(j *journal.Journal) {
-		for i, e := range j.Events {
-			if remark, ok := e.Data.(*journal.Remark); ok && remark.Text == protocol.HealthNames {
-				j.Events[i].Data, call = &journal.Remark{Text: remark.Text}, e
-			}
-		}
-	})
-	lag := func(until time.Duration) edit {
-		return event(journal.FaultStruck, call.Process, until-time.Second, &journal.Fault{Kind: faults.Lag, Span: time.Second})
-	}
-	return []bound{{"I20", "fault", silenced, "expected Health to name", edits{lag(call.Time)}, edits{lag(call.Time - tick)}}}
 }

@@ -146,7 +146,8 @@ func (v laneView) blockedBy(lane []*Delivery) string {
 	holdsUp := slices.ContainsFunc(lane[1:], v.isOverdue)
 	_, keepsFailing := v.failures(head)
 	switch {
-	case head.Terminal() && v.isOld(head.Ended):
+	case slices.ContainsFunc(lane, func(d *Delivery) bool { return d.Terminal() && v.isOld(d.Ended) }):
+		// An earlier event that became visible late can be the head, while the key stays held.
 		return "has failed and holds its key"
 	case head.Terminal() || last == nil:
 		return ""

@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
@@ -197,7 +198,7 @@ func TestEveryLimitIsPassedAtItsRealSize(t *testing.T) {
 		}
 	}
 	for _, l := range limits {
-		if l.value >= 1000 && !*whole {
+		if l.value >= 1000 && !*searchtest.Whole {
 			continue
 		}
 		t.Run(l.name, func(t *testing.T) {
@@ -209,7 +210,7 @@ func TestEveryLimitIsPassedAtItsRealSize(t *testing.T) {
 				}
 			}
 			// A thousand processes take seconds, so only the long job has more runs of late events.
-			if *whole && (l.name != "late events" || long.Asked()) {
+			if *searchtest.Whole && (l.name != "late events" || long.Asked()) {
 				l.run(t, l.value)
 				l.run(t, l.value-1)
 			}

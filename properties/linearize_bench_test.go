@@ -28,24 +28,24 @@ func BenchmarkCheckedHistories(b *testing.B) {
 		}
 		b.Run(name+"/with", func(b *testing.B) {
 			for b.Loop() {
-				check(run(b), All)
+				check(run(b), All, true)
 			}
 		})
 		b.Run(name+"/without", func(b *testing.B) {
 			for b.Loop() {
-				check(run(b), without)
+				check(run(b), without, true)
 			}
 		})
 		b.Run(name+"/alone", func(b *testing.B) {
 			j := run(b)
 			for b.Loop() {
-				check(j, []Property{linear})
+				check(j, []Property{linear}, true)
 			}
 		})
 		b.Run(name+"/fold", func(b *testing.B) { // the baseline to subtract from "alone"
 			j := run(b)
 			for b.Loop() {
-				check(j, nil)
+				check(j, nil, true)
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -22,29 +23,20 @@ func TestAMixedFleetKeepsItsOrderIfARequestIsLost(t *testing.T) {
 	fillsKeys := map[string]bool{
 		string(protocol.OrderHead): true, string(protocol.DiscoveryFetch): true, string(protocol.DeliveryCreate): true,
 	}
-	runs := 0
-	for seed := range uint64(4) {
-		base, err := workload.Run(faults.Plan{}, seed, scenarios.Bug{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, call := range search.Calls(base.Journal.Core()) {
-			if !fillsKeys[call.Point] {
-				continue
+	const seeds = 4
+	var trials []explore.Trial
+	for seed := range uint64(seeds) {
+		c := explore.Case{Workload: workload, Seed: seed}
+		trials = append(trials, explore.Trial{Case: c, Then: func(o *explore.Outcome, _ *explore.Result) (lost []explore.Trial) {
+			for _, call := range search.Calls(o.Journal.Core()) {
+				if fillsKeys[call.Point] {
+					lost = append(lost, explore.Aimed("Pulse", c, call.Fault(faults.LoseCall, faults.Before)))
+				}
 			}
-			fault := call.Fault(faults.LoseCall, faults.Before)
-			run, err := workload.Run(faults.Plan{Faults: []faults.Fault{fault}}, seed, scenarios.Bug{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, violation := range explore.Judge(run).Violations {
-				t.Errorf("seed %d with %s: %s", seed, fault, violation)
-			}
-			run.Journal.Recycle()
-			runs++
-		}
+			return lost
+		}})
 	}
-	if runs < 40 {
-		t.Errorf("only %d calls were lost", runs)
+	if lost := searchtest.Require(t, explore.Once(trials...)).Runs - seeds; lost < 40 {
+		t.Errorf("only %d calls were lost", lost)
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -62,10 +64,11 @@ func runQuickSet(t *testing.T) (unreached []string) {
 		t.Fatalf("%v; %s", err, howToRenew)
 	}
 	var stacks stackSet
-	r := newRound(append(knownCases(t), cover...), nil)
-	r.watcher = scenarios.Bug{Decorate: func(_ string, inner store.Store) store.Store { return watchedStore{inner, &stacks} }}
-	r.finish(t, r.runAll())
-	t.Logf("the quick set has %d runs", len(r.probed))
+	trials := explore.TrialsOf(append(knownCases(t), cover...)...)
+	for i := range trials {
+		trials[i].Bug = &scenarios.Bug{Decorate: func(_ string, inner store.Store) store.Store { return watchedStore{inner, &stacks} }}
+	}
+	t.Logf("the quick set has %d runs", searchtest.Require(t, explore.Once(trials...)).Runs)
 
 	lines := stacks.lines()
 	for _, s := range sendersOfCommands(t) {

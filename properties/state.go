@@ -7,6 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/properties/guards"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
@@ -26,8 +27,7 @@ type State struct {
 	Subscription *Change[Subscription]
 	Delivery     *Change[Delivery]
 	Attempt      *Change[Attempt]
-	// Guards is nil if no handler is guarded in the run.
-	Guards *Guards
+	guards       *guards.State // nil if no handler is guarded in the run
 
 	// repaired is the partial state that the current event has ended, unless nothing is missing.
 	repaired partialState
@@ -74,8 +74,8 @@ type State struct {
 }
 
 func newState(j *journal.Journal) *State {
-	return &State{
-		event: &journal.Event{}, Journal: j, Guards: newGuards(storeOf(j)), prefixes: prefixesIn(j), indexes: newIndexes(),
+	s := &State{
+		event: &journal.Event{}, Journal: j, prefixes: prefixesIn(j), indexes: newIndexes(),
 		events: map[string]*Event{}, inTransaction: map[string]bool{}, uncommitted: map[int][]string{},
 		deliveries: map[string]*Delivery{}, attempts: map[string]*Attempt{}, byDelivery: map[string][]*Attempt{},
 		lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, actedOn: map[string]time.Duration{},
@@ -85,6 +85,8 @@ func newState(j *journal.Journal) *State {
 		committing: map[int]bool{}, sentAt: map[int]time.Duration{},
 		service: service{periods: map[groupTopic]servicePeriod{}}, partial: map[string]partialState{},
 	}
+	s.guards = guards.NewState(j, guardedRun{s})
+	return s
 }
 
 // maxViolations limits the violations kept per property: a broken run can violate it at every step.
@@ -125,7 +127,9 @@ func (s *State) apply(event *journal.Event) {
 	s.unblocked = false
 	s.repaired.missing = nothingMissing
 	s.service.observe(event)
-	s.applyToGuards(event)
+	if s.guards != nil {
+		s.guards.Apply(event)
+	}
 	switch event.Kind {
 	case journal.RunStarted:
 		start := event.Data.(*journal.Start)

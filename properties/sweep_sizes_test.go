@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
@@ -61,7 +62,7 @@ func TestEveryLimitOfAQueryIsASize(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, violation := range explore.Judge(run).Violations {
-			t.Errorf("%s\nworkload %s\nseed %d\n%s", explain(run.Journal, violation), c.Workload, c.Seed, c.Plan)
+			t.Errorf("%s\nworkload %s\nseed %d\n%s", searchtest.Explain(run.Journal, violation), c.Workload, c.Seed, c.Plan)
 		}
 		run.Journal.Recycle()
 	}

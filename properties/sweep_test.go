@@ -1,13 +1,12 @@
 package properties_test
 
 import (
-	"errors"
 	"flag"
 	"slices"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/mutation/commands"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
@@ -27,34 +26,23 @@ func huntsMutants() bool {
 // TestTheSweepKeepsEveryInvariant checks the engine. With LONG_TESTS=all it also checks itself:
 // the same runs must kill the mutants of the engine's commands.
 func TestTheSweepKeepsEveryInvariant(t *testing.T) {
-	onlyInWholeSearch(t)
+	searchtest.OnlyInWhole(t)
 	mutants := newLedger(t)
-	mutants.closed = !huntsMutants()
-
-	if !mutants.closed {
-		// Small rounds settle most mutants early, which spares the probes of all later runs.
-		for cases := range slices.Chunk(knownCases(t), 8) {
-			r := newRound(cases, mutants.wanted())
-			r.finish(t, r.runAll())
-			mutants.hunt(t, r.probed)
-		}
-
-	}
-	runs := 0
 	s := sweep.New(*sweepSeed)
-	for len(s.Cases()) > 0 {
-		r := newRound(s.Cases(), mutants.wanted())
-		r.finish(t, s.Round(r.run))
-		mutants.hunt(t, r.probed)
-		runs += len(r.probed)
+	strategy := explore.Strategy(s.Rounds)
+	if huntsMutants() {
+		hunt := func(runs []probedRun) { mutants.hunt(t, runs) }
+		// Small rounds settle most mutants early, which spares the probes of all later runs.
+		searchtest.Require(t, probing(slices.Chunk(explore.TrialsOf(knownCases(t)...), 8), mutants.isOpen, hunt))
+		strategy = probing(strategy, mutants.isOpen, hunt)
 	}
-	t.Logf("the sweep has %d runs", runs)
+	t.Logf("the sweep has %d runs", searchtest.Require(t, strategy).Runs)
 	checkReach(t, s)
 	checkCrossings(t, s)
 	if *renew && *sweepSeed == sweep.Usual {
 		renewQuickSet(t, s)
 	}
-	if mutants.closed {
+	if !huntsMutants() {
 		t.Log("no mutant was hunted: that takes LONG_TESTS=all, and the default seed")
 		return
 	}
@@ -64,72 +52,23 @@ func TestTheSweepKeepsEveryInvariant(t *testing.T) {
 	}
 }
 
-// A round is a list of cases that run concurrently, each with a probe if mutants are hunted.
-type round struct {
-	wanted   func(commands.Mutant) bool // nil if none is
-	watcher  scenarios.Bug              // of a round without probes
-	probed   []probedRun
-	failures [][]explore.Failure
-}
-
-func newRound(cases []explore.Case, wanted func(commands.Mutant) bool) *round {
-	r := &round{wanted: wanted, failures: make([][]explore.Failure, len(cases))}
-	for _, c := range cases {
-		r.probed = append(r.probed, probedRun{Case: c})
-	}
-	return r
-}
-
-// runAll runs the cases of a round that belongs to no sweep.
-func (r *round) runAll() error {
-	return explore.Each(len(r.probed), func(i int) error {
-		j, err := r.run(i)
-		if err == nil {
-			j.Recycle()
+// probing returns the strategy with a probe in each run, which looks out for the wanted mutants.
+// It passes the runs of each round to found.
+func probing(strategy explore.Strategy, wanted func(commands.Mutant) bool, found func([]probedRun)) explore.Strategy {
+	return func(yield func([]explore.Trial) bool) {
+		for round := range strategy {
+			runs, probes := make([]probedRun, len(round)), make([]*commands.Probe, len(round))
+			for i := range round {
+				probes[i] = commands.NewProbe(wanted)
+				round[i].Bug = &scenarios.Bug{Decorate: probes[i].Wrap, Arriving: probes[i].Arriving}
+			}
+			if !yield(explore.Watching(round, func(i int, o *explore.Outcome) {
+				events := o.Journal.Events
+				runs[i] = probedRun{round[i].Case, o.Journal.Steps(), events[len(events)-1].Time, probes[i].Seen}
+			})) {
+				return
+			}
+			found(runs)
 		}
-		return err
-	})
-}
-
-func (r *round) run(i int) (*journal.Journal, error) {
-	c := &r.probed[i]
-	probe := commands.NewProbe(r.wanted)
-	watcher := r.watcher
-	if r.wanted != nil {
-		watcher = scenarios.Bug{Decorate: probe.Wrap, Arriving: probe.Arriving}
-	}
-	run, err := runToFirstViolation(c.Case, watcher)
-	if err != nil {
-		return nil, err
-	}
-	c.seen = probe.Seen
-	j := run.Journal
-	c.steps = j.Steps()
-	c.took = j.Events[len(j.Events)-1].Time
-
-	outcome := explore.Judge(run)
-	for _, violation := range outcome.Violations {
-		failure := explore.Failure{Subject: explore.Load{Workload: run.Workload}, Outcome: outcome, Violation: violation}
-		r.failures[i] = append(r.failures[i], failure)
-	}
-	if len(outcome.Violations) > 0 {
-		return nil, errViolated
-	}
-	return j, nil
-}
-
-// errViolated ends a round at its first failure, since a broken engine makes every run last long.
-var errViolated = errors.New("a run has violated an invariant")
-
-// finish ends the test if a case has violated an invariant.
-func (r *round) finish(t *testing.T, err error) {
-	if err != nil && !errors.Is(err, errViolated) {
-		t.Fatal(err)
-	}
-	for _, smallest := range explore.ShrinkEach(slices.Concat(r.failures...)) {
-		t.Error(report(smallest.Outcome.Run, smallest.Violation))
-	}
-	if t.Failed() {
-		t.FailNow()
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -18,7 +19,7 @@ import (
 // I1 with default options, while work waits for longer than any retention.
 
 func TestNoEventIsLostOverWeeks(t *testing.T) {
-	onlyInWholeSearch(t)
+	searchtest.OnlyInWhole(t)
 	for _, wait := range mutants.Waits() {
 		for _, unordered := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, unordered=%v", wait.Name, unordered), func(t *testing.T) {
@@ -39,8 +40,9 @@ func TestNoEventIsLostOverWeeks(t *testing.T) {
 						t.Fatal(err)
 					}
 					checkAllFinished(t, run, wait.Status)
-					if ends := eventsOf(t, run.Journal, journal.HandlerEnded); crashAt == "" && ends[len(ends)-1].Time < wait.Lasts {
-						t.Errorf("the last handler ends at %v, so nothing has waited for %v", ends[len(ends)-1].Time, wait.Lasts)
+					endsLate := func(e journal.Event) bool { return e.Kind == journal.HandlerEnded && e.Time >= wait.Lasts }
+					if crashAt == "" && !slices.ContainsFunc(run.Journal.Events, endsLate) {
+						t.Errorf("no handler ends after %v, so nothing has waited for that long", wait.Lasts)
 					}
 					run.Journal.Recycle()
 				}
@@ -58,7 +60,7 @@ var crashPoints = []store.Point{
 func checkAllFinished(t *testing.T, run *scenarios.Run, status string) {
 	t.Helper()
 	for _, violation := range properties.Violations(run.Journal) {
-		t.Errorf("%s\nworkload %s\nseed %d\n%s", explain(run.Journal, violation), run.Workload, run.Seed, run.Plan)
+		t.Errorf("%s\nworkload %s\nseed %d\n%s", searchtest.Explain(run.Journal, violation), run.Workload, run.Seed, run.Plan)
 	}
 	outcomes := scenarios.Outcomes(run.Journal)
 	if len(outcomes) == 0 {
@@ -69,23 +71,4 @@ func checkAllFinished(t *testing.T, run *scenarios.Run, status string) {
 			t.Errorf("event %s ends as %q after the attempts %v, want %q\n%s", outcome.EventID, outcome.Status, outcome.Attempts, status, run.Plan)
 		}
 	}
-}
-
-func TestAnEventThatIsNotDueAtTheEndOfARunIsNotLost(t *testing.T) {
-	workload := scenarios.Workload{CloseAt: time.Minute, Topics: []scenarios.TopicLoad{{Delay: 24 * time.Hour}}}
-	run := recorded(t, workload, scenarios.Bug{})
-	if verdict := verdictOf(run, "I1"); verdict.Status() != properties.Held {
-		t.Errorf("I1 is %s: %v", verdict.Status(), verdict.Violations)
-	}
-}
-
-// lossBounds takes runs that lose events as ExpireUnfinished asks, and denies that it was set.
-func lossBounds(t *testing.T) (bounds []bound) {
-	for reason, violation := range map[string]string{"a pause": "saw it deleted while", "a failure that is retried": "saw it expire"} {
-		wait := mutants.WaitFor(reason)
-		wait.Workload.ExpireUnfinished = true
-		run := edited(recorded(t, wait.Workload, scenarios.Bug{}, wait.Faults...), keepsUnfinished(true))
-		bounds = append(bounds, bound{"I1", "option", run, violation, edits{keepsUnfinished(false)}, edits{unedited}})
-	}
-	return bounds
 }

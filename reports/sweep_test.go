@@ -17,10 +17,10 @@ import (
 func writeSweep(t *testing.T, bug scenarios.Bug) (folder string) {
 	t.Helper()
 	sweep := &reports.Sweep{Mutant: reports.Mutant{Bug: bug}}
-	crashes, err := explore.Exhaustive{
-		Bases: explore.Bases()[:1], Seed: 1, Bug: bug, Limits: explore.Limits{Observe: sweep.Add},
+	crashes, err := explore.Search(explore.Crashes{
+		Bases: explore.Bases()[:1], Seed: 1, Equivalents: true,
 		Wanted: func(w explore.Window) bool { return w.Occurrence == 1 && strings.HasPrefix(w.Point, "attempt.") },
-	}.Run()
+	}.Rounds, bug, explore.Limits{Observe: sweep.Add})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,16 +3,15 @@ package scenarios_test
 import (
 	"flag"
 	"math/bits"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mongodriver"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -108,20 +107,15 @@ func TestScenariosThroughTheDriverMatchTheModel(t *testing.T) {
 	}
 }
 
-type seededSource struct{ *rand.Rand }
-
-func (s seededSource) Below(n int, _ string) int { return s.IntN(n) }
-
 func TestRandomPlansGoThroughTheDriverAndMatchTheModel(t *testing.T) {
 	var same, different atomic.Int64
 	t.Run("plans", func(t *testing.T) {
 		for seed := range uint64(*plans) {
 			t.Run("", func(t *testing.T) {
 				t.Parallel()
-				source := seededSource{rand.New(rand.NewPCG(seed, 1))}
-				workload := explore.DrawWorkload(source)
+				c := sweep.Random(1, *plans).Case(int(seed))
+				workload, plan := c.Workload, c.Plan
 				workload.ClientTimeout = scenarios.NoDeadlines // only the model can have one
-				plan := explore.DrawPlan(source, workload, explore.Everything())
 				model, err := workload.Run(plan, seed, scenarios.Bug{})
 				if err != nil {
 					t.Fatal(err)

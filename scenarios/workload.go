@@ -11,7 +11,6 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine"
-	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	coreworld "github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mongodriver"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -341,31 +340,6 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	w.addActions(world)
 	ended := &sim.Ended{}
 	deliveredAt := time.Duration(-1)
-	world.Outlives(func() uint64 {
-		sum := digest.Sum(deliveredAt)
-		for _, p := range publishers {
-			for _, n := range p.published {
-				sum = sum.Numbers(int64(n))
-			}
-			sum = sum.Flags(p.finished)
-		}
-		if w.OperateAt+w.ReviewAt > 0 || w.rollsBack() {
-			sum = sum.Numbers(int64(w.operators.rollback), int64(w.operators.actions), int64(w.operators.rolledBackAt))
-		}
-		if w.Aftermath != "" {
-			sum = sum.Numbers(int64(w.operators.retirement))
-		}
-		if a := w.actions; a.extra+len(a.steps) > 0 || a.hasTakenOver {
-			sum = sum.Numbers(int64(a.extra), int64(a.next), int64(len(a.steps))).Flags(a.hasTakenOver)
-		}
-		if w.hasCrowd() {
-			sum = sum.Numbers(int64(nextCrowd))
-		}
-		if w.Surge {
-			sum = sum.Numbers(int64(w.surge.passed), int64(w.surge.read))
-		}
-		return uint64(sum)
-	})
 	delivered := func() bool {
 		busy := nextCrowd < len(w.Topics) || slices.ContainsFunc(publishers, func(p progress) bool { return !p.finished })
 		return !busy && !w.operators.busy && !w.actions.isBusy() && w.delivered(world, ended)

@@ -93,7 +93,6 @@ func (w *World) recordWrites(by world.Author) {
 }
 
 func (w *World) recordWrite(by world.Author, entry *mongosim.Entry) {
-	w.core.DigestWrite(by.Process)
 	kind := journal.Wrote
 	switch {
 	case entry.Expired:

@@ -62,18 +62,6 @@ func (w *World) End(reason string) { w.core.End(reason) }
 // InBubble reports whether processes may run ordinary Go code; see Config.
 func (w *World) InBubble() bool { return w.core.InBubble() }
 
-// EndIf sets a function that is called once, when all faults are over and no task is ready. It
-// receives a digest of the state, and ends the run early by returning true. Runs with equal digests
-// continue identically, given the same processes, seed and configuration.
-func (w *World) EndIf(known func(future uint64) bool) { w.core.EndIf(known) }
-
-// EndedEarly reports whether the function passed to EndIf ended the run.
-func (w *World) EndedEarly() bool { return w.core.EndedEarly() }
-
-// Outlives adds external state, which survives a crash, to the digest of EndIf. The function
-// returns a hash of that state.
-func (w *World) Outlives(state func() uint64) { w.core.Outlives(state) }
-
 // Relay connects a store. fail receives protocol errors.
 func (w *World) Relay(store backend.Store, failover faults.Kind, fail func(error)) *Relay {
 	return w.core.Relay(store, failover, fail)

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
@@ -46,10 +45,6 @@ func (w plugin) LinksCut(isCut func(from, to string) bool) {
 			f.fail(errPartitioned)
 		}
 	}
-}
-
-func (w plugin) Digestible() bool {
-	return w.set == nil && !slices.ContainsFunc(w.processes, func(p *Process) bool { return w.mongo.routerSkews[p] != 0 })
 }
 
 // The names that the definitions of faults use most.

@@ -84,7 +84,7 @@ func (mongoDB) Idleness(j *journal.Journal) string {
 func (mongoDB) Judge(outcome *finding.Outcome, isCutShort bool) []finding.Violation {
 	j := (*simjournal.Journal)(outcome.Journal)
 	if isCutShort {
-		return properties.CheckPrefix(j).Violations
+		return properties.ViolationsSoFar(j)
 	}
 	judged := explore.Judge(&scenarios.Run{Journal: j})
 	outcome.Source, judged.Journal = judged, nil

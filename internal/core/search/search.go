@@ -14,7 +14,7 @@
 // Shards take the plans of each source in turn, and follow up their own single faults. tuning.go
 // has the constants.
 //
-// The engine's search also chooses workloads. It numbers its cases as a [Strategy], for [Run].
+// The engine's search also chooses workloads. It numbers its random cases as a [Strategy].
 package search
 
 import (
@@ -44,33 +44,6 @@ func (s Shard) Has(number int) bool { return number%max(1, s.Of) == s.Number }
 func (s Shard) Share(count int) int {
 	of := max(1, s.Of)
 	return (count - s.Number + of - 1) / of
-}
-
-// round is the batch size: how many cases run in parallel before their results are collected.
-const round = 64
-
-// Run runs the shard's cases of a strategy, until one returns an error. collect gets each result
-// that is not nil, in order, and reports whether that run reached new coverage.
-func Run[Case, Result any](
-	s Strategy[Case], shard Shard,
-	run func(Case) (*Result, error), collect func(number int, result *Result) (novel bool),
-) (err error) {
-	for first, share := 0, shard.Share(s.Count); first < share && err == nil; first += round {
-		n := min(round, share-first)
-		number := func(i int) int { return (first+i)*max(1, shard.Of) + shard.Number }
-		cases, results := make([]Case, n), make([]*Result, n)
-		err = Each(n, func(i int) (err error) {
-			cases[i] = s.Case(number(i))
-			results[i], err = run(cases[i])
-			return err
-		})
-		for i, result := range results {
-			if result != nil && collect(number(i), result) && s.Learn != nil {
-				s.Learn(cases[i])
-			}
-		}
-	}
-	return err
 }
 
 // Each calls work with the numbers from 0 to n-1 on all cores, and starts none after an error.

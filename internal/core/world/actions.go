@@ -16,7 +16,6 @@ func (w *World) act(t *Task, action faults.Fault) bool {
 	if w.Fired == nil || w.closing {
 		return false
 	}
-	w.DigestFault(action)
 	w.RecordTask(journal.Remarked, t, &journal.Remark{Text: "▶ ACTION: " + string(action.Kind) + ", " + string(action.Position) + " " + action.Point})
 	w.Fired(t.process, action)
 	if action.Position == faults.Before && !t.detached {

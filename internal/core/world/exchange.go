@@ -141,8 +141,6 @@ func (c Call) Applied(documents int64, err error) {
 	c.reply(journal.Applied, documents, ErrorText(err))
 	if c.peer.Wrote != nil {
 		c.peer.Wrote(c.world, c.Author())
-	} else {
-		c.world.DigestWrite(c.Task.process.index)
 	}
 }
 

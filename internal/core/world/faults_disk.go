@@ -181,7 +181,6 @@ func (l *link) firesAt(point string, kind faults.Kind) (fires bool) {
 		if due.Fault.Kind == kind {
 			due.Done = true
 			fires = true
-			w.DigestFault(due.Fault)
 			l.recordNow(journal.FaultStruck, &journal.Fault{Fault: due.Fault})
 		}
 	}

@@ -72,10 +72,6 @@ func (w *World) targets(f *faults.Fault, p *Process) bool {
 		f.Process == faults.AnyProcess && !slices.Contains(w.journal.Processes, faults.AnyProcess) // unless one has that name
 }
 
-func (w *World) hasPendingFaults() bool {
-	return slices.ContainsFunc(w.faults, func(p *faultspec.Planned[faults.Fault]) bool { return !p.Done })
-}
-
 // Inject applies the due faults of this position; of serverFaults, only those that are supported.
 // It reports whether the in-flight message is lost. If the process is killed it does not return.
 func (w *World) Inject(t *Task, due dueFaults, position faults.Position, supported ...faults.Kind) (lost bool) {
@@ -105,7 +101,6 @@ func (w *World) Inject(t *Task, due dueFaults, position faults.Position, support
 }
 
 func (w *World) recordFault(t *Task, fault faults.Fault) {
-	w.DigestFault(fault)
 	w.RecordTask(journal.FaultStruck, t, &journal.Fault{Fault: fault})
 	if w.Fired != nil {
 		w.Fired(t.process, fault)

@@ -17,8 +17,6 @@ type Plugin interface {
 	LinksCut(isCut func(from, to string) bool)
 	// Writes counts the changes of the backend's data.
 	Writes() int
-	// Digestible reports whether the backend's future depends on its writes alone; see World.EndIf.
-	Digestible() bool
 }
 
 // Plugin returns Config.Plugin.
@@ -34,7 +32,6 @@ func (noPlugin) ProcessDied(*Process)                {}
 func (noPlugin) TurnEnded()                          {}
 func (noPlugin) LinksCut(func(from, to string) bool) {}
 func (noPlugin) Writes() int                         { return 0 }
-func (noPlugin) Digestible() bool                    { return true }
 
 // Handle is embedded in a public type that wraps a world. [Of] can then unwrap it, and no method of
 // the world becomes public API.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
-	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -37,7 +36,6 @@ type Process struct {
 	parked           []*Task       // ready, but frozen
 	restart          *timer        // after its death
 	backoff          time.Duration // the last delay after a failure of its own
-	history          digest.Sum    // what its tasks have seen
 	spawned          int           // tasks of this incarnation
 	partitions       int           // number of active partitions
 	partitionedUntil time.Duration
@@ -151,7 +149,7 @@ func (p *Process) start() {
 	w := p.world
 	p.incarnation++
 	p.dead, p.frozen, p.restart = false, 0, nil
-	p.spawned, p.history = 0, digest.Sum(0).Numbers(int64(p.index), int64(p.incarnation))
+	p.spawned = 0
 	p.gainAtStart = p.clock.gained(w.now)
 	p.started, p.tasks, p.parked = w.now, nil, nil
 	p.instance = &Instance{process: p}

@@ -277,7 +277,6 @@ func (c *relayConn) Reply(reply backend.Reply) {
 	case r.Point != "":
 		r.call.reply(journal.Applied, reply.Rows, reply.Error)
 		c.annotate(r.call.Task, reply.Values)
-		w.DigestWrite(c.owner.process.index)
 		w.RecordTask(journal.Remarked, r.call.Task, &journal.Remark{Text: cmp.Or(reply.Error, reply.Text)})
 	case reply.Error != "" && r.Text != "":
 		if w.Hooks.Calling != nil {

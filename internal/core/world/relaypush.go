@@ -38,7 +38,6 @@ func (c *relayConn) drops(data []byte) bool {
 		planned.Fired = true
 		planned.Done = !faultspec.Covers(fault.Occurrence, fault.Count, p.pushed+1)
 		w.Record(journal.Event{Kind: journal.Withheld, Process: p.index, Data: &journal.Obstacle{Fault: fault}})
-		w.DigestFault(fault)
 		return true
 	}
 	return false

@@ -38,9 +38,6 @@ func (w *World) oneStep() {
 	if len(w.ready) == 0 && w.checkIdle() {
 		return
 	}
-	if len(w.ready) == 0 && w.endsEarly() {
-		return
-	}
 	if w.isOverdue() {
 		w.advance()
 		return
@@ -103,7 +100,6 @@ func (w *World) beginTurn(t *Task) {
 	t.isReady = false
 	w.setCurrent(t)
 	w.RecordTask(journal.Resumed, t, nil)
-	t.process.digestTurn(t)
 }
 
 func (w *World) endTurn() {

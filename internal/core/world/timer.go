@@ -13,7 +13,6 @@ type timer struct {
 	fire     func()
 	task     *Task // or: the task to make ready
 	index    int   // in the heap
-	periodic bool
 }
 
 func (t *timer) compare(other *timer) int {
@@ -49,7 +48,7 @@ func (w *World) After(wait time.Duration, fire func()) *timer {
 
 // Every calls fire periodically. That does not keep the run from ending.
 func (w *World) Every(interval time.Duration, fire func()) {
-	w.setTimer(interval, &timer{periodic: true, fire: func() {
+	w.setTimer(interval, &timer{fire: func() {
 		fire()
 		w.Every(interval, fire)
 	}})

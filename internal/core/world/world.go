@@ -131,7 +131,7 @@ type World struct {
 	hasDeadlines bool    // see WithTimeout
 	contexts     []*Task
 	disruption   disruption
-	statePruner
+	limit        *timer // of the run
 	userCode
 	coroutines *coroutine.Pool
 	closing    bool

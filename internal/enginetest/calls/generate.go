@@ -206,35 +206,3 @@ func (g *Generator) cover(script Script) {
 	}
 	g.pairs = slices.DeleteFunc(g.pairs, func(p pair) bool { return first[p[0]] > 0 && first[p[0]] < last[p[1]] })
 }
-
-// Shrink returns a script that still fails, from which no call can be dropped, and in which no
-// parameter can get its first value.
-func Shrink(script Script, fails func(Script) bool) Script {
-	for progress := true; progress; {
-		progress = false
-		try := func(candidate Script) {
-			if fails(candidate) {
-				script = candidate
-				progress = true
-			}
-		}
-		for i := len(script) - 1; i > 0; i-- {
-			try(slices.Delete(slices.Clone(script), i, i+1))
-		}
-		for i := range script {
-			for p, choice := range script[i].Choices {
-				if choice > 0 {
-					try(withFirstValue(script, i, p))
-				}
-			}
-		}
-	}
-	return script
-}
-
-func withFirstValue(script Script, call, param int) Script {
-	script = slices.Clone(script)
-	script[call].Choices = slices.Clone(script[call].Choices)
-	script[call].Choices[param] = 0
-	return script
-}

@@ -10,38 +10,19 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// The engine batches and prefetches only under a backlog, and a uniformly random
-// fault almost never hits a batch. So some runs have a backlog, and their faults aim at it.
+// The engine batches and prefetches only under a backlog, and a uniformly random fault almost never
+// hits a batch. So the faults of a run with a backlog aim at it.
 
-// backlogBurst is how many events a backlog publishes at once. Two bursts fill several batches, a
-// window of prefetched events, and many pages.
-const backlogBurst = 6
-
-// drawBacklog gives the first topic a backlog.
-func drawBacklog(s Source, w *scenarios.Workload) {
-	topic := &w.Topics[0]
-	topic.Events, topic.Together, topic.Options.MaxConcurrency = 2*backlogBurst, backlogBurst, 3
-	topic.Do = scenarios.Work{Time: oneOf(s, "quick work", 0, 2*time.Millisecond, 20*time.Millisecond)}
-	if topic.Options.Unordered && oneOf(s, "outlasting", false, false, true) {
-		// One lease of a batch can then be lost while the others are renewed.
-		topic.Events, topic.Options.Timeout = backlogBurst, 0
-		topic.Do = scenarios.Work{Time: w.LockTimeout * 3 / 2, Stubborn: true}
-	}
-	w.Workers = between(s, 2, 3, "batching workers")
-	if oneOf(s, "waiting", true, true, false) { // otherwise much of it takes the fast path
-		w.JoinAt, w.Latest, topic.Delay = 500*time.Millisecond, false, 0
-	}
-}
-
+// hasBacklog reports whether the first topic's events come in bursts that fill a batch.
 func hasBacklog(w scenarios.Workload) bool {
-	return len(w.Topics) > 0 && w.Topics[0].Together == backlogBurst
+	return len(w.Topics) > 0 && w.Topics[0].Together > 1 && !w.Topics[0].DelayAll
 }
 
 // batchSteps returns the steps at which a worker handles several attempts at once. The writes that
 // take or end leases are listed more than once.
-func batchSteps(topic scenarios.TopicLoad) []store.Point {
+func batchSteps(topic scenarios.TopicLoad, lease time.Duration) []store.Point {
 	switch {
-	case topic.Do.Stubborn:
+	case topic.Options.Unordered && topic.Do.Time > lease: // one lease of a batch can be lost
 		return []store.Point{protocol.AttemptHeartbeat, protocol.AttemptHeartbeat, protocol.AttemptSucceed}
 	case topic.Options.OrderByKey:
 		return slices.Concat(slices.Repeat([]store.Point{protocol.AttemptCreate, protocol.DeliverySucceed}, 4),
@@ -66,7 +47,7 @@ func drawBacklogPlan(s Source, t Terrain, swarm Swarm, topic scenarios.TopicLoad
 		plan.Faults = nil
 	}
 	t.Store = scenarios.Unguarded // a failover of the guard's store hits no batch
-	step := oneOf(s, "batch step", batchSteps(topic)...)
+	step := oneOf(s, "batch step", batchSteps(topic, t.Lock)...)
 	first, ok := faultAt(s, t, batchFaults, func(p store.Point) bool { return p == step })
 	if !ok {
 		return plan

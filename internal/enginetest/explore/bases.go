@@ -19,21 +19,38 @@ type Base struct {
 	Plan     faults.Plan
 	// Started skips the engine's startup steps, which another base already covers.
 	Started bool
-	// Other, if set, is run instead of the workload.
-	Other Subject
 }
 
-// Subject returns the subject that runs the base.
-func (b Base) Subject(bug scenarios.Bug) Subject {
-	if b.Other != nil {
-		return b.Other
-	}
-	return Load{b.Workload, bug}
+// Case returns the base's run at a seed.
+func (b Base) Case(seed uint64) Case { return Case{b.Workload, b.Plan, seed} }
+
+// trial returns the base's own run, from which every shard takes its windows.
+func (b Base) trial(seed uint64, shard Shard) Trial {
+	return Trial{Name: b.Name, Case: b.Case(seed), Uncounted: !shard.Has(0)}
 }
 
 // Bases returns the standard bases. Most have two workers and one event, and more only where a
 // point needs it.
 func Bases() []Base { return slices.Concat(deliveryBases(), keyBases(), upkeepBases()) }
+
+// GuardedBases returns bases of one event that reach the points of the idempotency guards.
+func GuardedBases() []Base {
+	load := func(guard scenarios.Guard, work time.Duration) scenarios.Workload {
+		return scenarios.Workload{
+			Replicas: 2, Guard: guard, SweepEvery: 2 * time.Second, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: work}}},
+		}
+	}
+	failing := scenarios.Workload{Replicas: 2, Guard: scenarios.Redis, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{FailFirst: 1}}}}
+	rolled := failing
+	rolled.Guard = scenarios.Postgres
+	return []Base{
+		{Name: "under Redis", Workload: load(scenarios.Redis, 0)},
+		{Name: "under Redis, long", Workload: load(scenarios.Redis, 25*time.Second)},
+		{Name: "under Redis, fails once", Workload: failing},
+		{Name: "under PostgreSQL", Workload: load(scenarios.Postgres, 0)},
+		{Name: "under PostgreSQL, fails once", Workload: rolled},
+	}
+}
 
 // keyBases reach the steps of a group that orders by key.
 func keyBases() []Base {
@@ -202,10 +219,10 @@ var rediscovery = faults.Plan{Faults: []faults.Fault{
 }}
 
 // shortRetention is a workload whose deliveries expire while a process that has scanned them is
-// stalled.
+// stalled. It polls seldom, since it lasts for minutes and every poll has its crash windows.
 var shortRetention = scenarios.Workload{
 	Replicas: 2, HistoryRetention: 2 * time.Second, EventRetention: 2 * time.Second, StayFor: 5 * time.Minute,
-	Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 6 * time.Second}}},
+	PollInterval: 20 * time.Second, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 25 * time.Second}}},
 }
 
 // beyondRetention returns a workload whose events wait for 40 s, which is beyond their retention.

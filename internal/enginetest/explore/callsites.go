@@ -61,35 +61,22 @@ func Loads() []Base {
 	})
 }
 
-// Disturbed is a base with one additional fault.
-type Disturbed struct {
-	Base  Base
-	Fault faults.Fault
-}
-
-// Plan returns the base's plan with the fault added.
-func (d Disturbed) Plan() faults.Plan {
-	plan := d.Base.Plan
-	plan.Faults = append(slices.Clip(plan.Faults), d.Fault)
-	return plan
-}
-
 // callSite approximates the source location that sends a command, by the kind of task and its
 // previous command.
 type callSite struct{ task, before, point string }
 
-// LostRequests returns runs that each lose one request. Several call sites can send the command of
-// one step, and each must handle its failure, so each gets one fault, in the first of the Loads
-// that reaches it.
-func LostRequests() ([]Disturbed, error) { return faultPerCallSite(faults.LoseCall, faults.Before) }
+// LostRequests returns trials that each lose one request, by the last fault of their plan. Several
+// call sites can send the command of one step, and each must handle its failure, so each gets one
+// fault, in the first of the Loads that reaches it.
+func LostRequests() ([]Trial, error) { return faultPerCallSite(faults.LoseCall, faults.Before) }
 
 // LostReplies is like LostRequests, but the command is applied and its reply is lost.
-func LostReplies() ([]Disturbed, error) { return faultPerCallSite(faults.LoseReply, faults.Unanswered) }
+func LostReplies() ([]Trial, error) { return faultPerCallSite(faults.LoseReply, faults.Unanswered) }
 
-func faultPerCallSite(kind faults.Kind, position faults.Position) (all []Disturbed, err error) {
+func faultPerCallSite(kind faults.Kind, position faults.Position) (all []Trial, err error) {
 	known := map[callSite]bool{}
 	for _, base := range Loads() {
-		run, err := base.Workload.Run(base.Plan, 1, scenarios.Bug{})
+		run, err := base.Case(1).Run(scenarios.Bug{})
 		if err != nil {
 			return nil, err
 		}
@@ -103,7 +90,7 @@ func faultPerCallSite(kind faults.Kind, position faults.Position) (all []Disturb
 			from := callSite{tasks[call.Task], last[call.Task], call.Point}
 			if last[call.Task] = call.Point; !known[from] {
 				known[from] = true
-				all = append(all, Disturbed{base, call.Fault(kind, position)})
+				all = append(all, Aimed(base.Name, base.Case(1), call.Fault(kind, position)))
 			}
 		}
 		run.Journal.Recycle()

@@ -70,14 +70,14 @@ func placeName(kind faults.Kind, point string, position faults.Position) string 
 // Declared lists every combination of fault, point and position that the catalogue and the protocol
 // allow.
 func Declared() (places []string) {
-	for _, fault := range declaredFaults() {
+	for _, fault := range DeclaredFaults() {
 		places = append(places, placeName(fault.Kind, fault.Point, fault.Position))
 	}
 	return places
 }
 
-// declaredFaults returns a fault for each entry of Declared, at the first visit by any process.
-func declaredFaults() (all []faults.Fault) {
+// DeclaredFaults returns a fault for each entry of Declared, at the first visit by any process.
+func DeclaredFaults() (all []faults.Fault) {
 	everywhere := Terrain{Points: slices.Concat(protocolPoints(), sim.RedisPoints, sim.PostgresPoints)}
 	for _, entry := range faults.Catalogue {
 		switch {

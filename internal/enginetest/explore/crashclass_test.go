@@ -12,7 +12,7 @@ import (
 )
 
 // visibleOutcome digests what other processes can observe of a run with one more crash.
-func visibleOutcome(t *testing.T, base Base, window Window, d crashClass) digest.Sum {
+func visibleOutcome(t *testing.T, base Base, window Window, d crashClass) (sum digest.Sum) {
 	t.Helper()
 	plan := base.Plan
 	plan.Faults = append([]faults.Fault{window.Crash()}, plan.Faults...)
@@ -21,11 +21,20 @@ func visibleOutcome(t *testing.T, base Base, window Window, d crashClass) digest
 		t.Fatalf("%+v was not triggered: %v", window, err)
 	}
 	defer outcome.Journal.Recycle()
-	seen := *outcome.Journal
-	seen.Events = slices.DeleteFunc(slices.Clone(seen.Events), func(e journal.Event) bool {
-		return e.Process == d.process && e.Time == d.at
-	})
-	return continuationDigest(&Outcome{Run: &scenarios.Run{Journal: &seen}, Violations: outcome.Violations}, 0)
+	for _, event := range outcome.Journal.Events {
+		if event.Kind == journal.Resumed || event.Process == d.process && event.Time == d.at {
+			continue
+		}
+		event.Step, event.Task = 0, 0      // they count what the process has read, too
+		switch data := event.Data.(type) { // documents follow from the rest
+		case *journal.Write:
+			event.Data = &journal.Write{Point: data.Point, Collection: data.Collection, Key: data.Key}
+		case *journal.Answer:
+			event.Data = &journal.Answer{Point: data.Point, Result: data.Result, Documents: data.Documents}
+		}
+		sum = sum.Text(string(outcome.Journal.AppendLine(nil, &event)))
+	}
+	return sum.Numbers(int64(len(outcome.Violations)))
 }
 
 // Each crash is compared with the first of its class.
@@ -39,7 +48,7 @@ func TestCrashesOfOneClassAreEquivalent(t *testing.T) {
 			t.Fatal(err)
 		}
 		classes, same := crashClasses(baseline.Journal, base.Plan.Faults), map[crashClass][]Window{}
-		for _, window := range (Exhaustive{}).selectWindows(base, baseline.Journal) {
+		for _, window := range (crashWalk{base: base}).windows(baseline.Journal) {
 			if d, known := classes[crashPoint{window.Step, window.Point, window.Position}]; known {
 				same[d] = append(same[d], window)
 			}

@@ -1,18 +1,17 @@
-// Package explore searches for runs that violate an invariant, and shrinks the failures. It is the
-// harness's own; users want [simtest].
+// Package explore searches for runs of the engine that violate an invariant, and shrinks them. It
+// is the harness's own; users want [simtest].
 //
-// The strategies are:
+// A [Case] determines a run. [Search] is the one loop that runs cases, judges them and counts. A
+// [Strategy] only says which cases to run, mostly by adding a fault where an earlier run has been:
 //
-//   - [Places] injects each fault of the catalogue, alone, at every injection point. It is the
-//     coverage gate: it fails if a declared point is never reached.
-//   - [Exhaustive] injects a crash at every point and position that a run reaches, and then every
-//     second crash that can follow.
-//   - [Random] generates workloads, faults and schedules, and disables some kinds of fault in each
-//     run (swarm testing). With a Depth it uses PCT, which has a known chance of finding a bug.
-//   - [Coverage] mutates the cases that reached something new.
+//   - [Places] injects each fault of the catalogue, alone, at every injection point.
+//   - [Crashes] injects a crash in every window of a run, and then every crash that can follow.
+//   - [LostRequests] and [LostReplies] fail the command of every call site.
+//   - [Random] draws cases, and can use PCT, or mutate those that reached something new.
+//   - Package sweep, which also generates the workloads, aims all faults and the API's calls.
 //
 // A search uses all cores, with one run on each. What it visits depends only on its options, not on
-// the number of cores, unless a time budget cuts it short.
+// the number of cores, unless one of its [Limits] cuts it short.
 //
 // [simtest]: https://pkg.go.dev/github.com/fencepost-sim/fencepost/simtest
 package explore

@@ -1,8 +1,6 @@
 package explore
 
 import (
-	"maps"
-
 	"github.com/fencepost-sim/fencepost/properties"
 )
 
@@ -21,7 +19,7 @@ func (c RunCount) Plus(other RunCount) RunCount {
 }
 
 // Exercised has an entry for each invariant that applies to the run, also if it had no case.
-func (o *Outcome) Exercised() Exercised { return o.cases.asRun() }
+func (o *Outcome) Exercised() Exercised { return o.exercised }
 
 // Add adds other counts, also their entries that are zero.
 func (e Exercised) Add(other Exercised) {
@@ -30,52 +28,20 @@ func (e Exercised) Add(other Exercised) {
 	}
 }
 
-// caseCounts holds the cases of one run, or of a part of it, by invariant ID.
-type caseCounts map[string]properties.Count
-
-func countsOf(verdicts []properties.Verdict) caseCounts {
-	counts := make(caseCounts, len(verdicts))
+// exercisedIn counts the cases of the verdicts as those of one run. A violation is a case, too.
+func exercisedIn(verdicts []properties.Verdict) Exercised {
+	all := make(Exercised, len(verdicts))
 	for _, verdict := range verdicts {
-		count := verdict.Count
-		count.Checked += len(verdict.Violations) // a violation is a case, too
-		counts[verdict.Property.ID] = count
-	}
-	return counts
-}
-
-// plus returns c + factor × other.
-func (c caseCounts) plus(factor int, other caseCounts) caseCounts {
-	sum := make(caseCounts, len(c))
-	maps.Copy(sum, c)
-	for id, count := range other {
-		sum[id] = properties.Count{Checked: sum[id].Checked + factor*count.Checked, Excused: sum[id].Excused + factor*count.Excused}
-	}
-	return sum
-}
-
-// asRun counts the cases as those of one run.
-func (c caseCounts) asRun() Exercised {
-	all := make(Exercised, len(c))
-	for id, count := range c {
-		all[id] = RunCount{min(1, count.Checked), min(1, count.Excused)}
+		all[verdict.Property.ID] = RunCount{min(1, verdict.Checked+len(verdict.Violations)), min(1, verdict.Excused)}
 	}
 	return all
 }
 
-func (e *Exercised) addRun(counts caseCounts) { e.merge(counts.asRun()) }
-
-func (e *Exercised) merge(other Exercised) {
+// merge adds the counts that are not zero.
+func (e Exercised) merge(other Exercised) {
 	for id, runs := range other {
-		e.add(id, runs)
+		if runs != (RunCount{}) {
+			e[id] = e[id].Plus(runs)
+		}
 	}
-}
-
-func (e *Exercised) add(id string, runs RunCount) {
-	if runs == (RunCount{}) {
-		return
-	}
-	if *e == nil {
-		*e = Exercised{}
-	}
-	(*e)[id] = (*e)[id].Plus(runs)
 }

@@ -1,9 +1,12 @@
 package explore_test
 
 import (
+	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -13,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -36,22 +40,24 @@ func bug(t *testing.T, name string) scenarios.Bug {
 // The test recounts the explorer's figures from the journals alone.
 func TestCrashPairCountsMatchTheJournals(t *testing.T) {
 	crashes := map[int]int{} // runs, by the number of crashes that fired
-	result, err := explore.Exhaustive{
+	var mutex sync.Mutex
+	result, err := explore.Search(explore.Crashes{
 		Bases: []explore.Base{{Name: "one replica", Workload: scenarios.Workload{Replicas: 1, Workers: 1}}},
-		Seed:  1, Depth: 2, Limits: explore.Limits{Failures: 1},
+		Seed:  1, Depth: 2, Equivalents: true,
 		Wanted: func(w explore.Window) bool {
 			return strings.HasPrefix(w.Point, "attempt.") || strings.HasPrefix(w.Point, "delivery.") || strings.HasPrefix(w.Point, "event.")
 		},
-		Observe: func(o *explore.Outcome) {
-			n := 0
-			for _, event := range o.Journal.Events {
-				if event.Kind == journal.FaultStruck && event.Data.(*journal.Fault).Kind == faults.Crash {
-					n++
-				}
+	}.Rounds, scenarios.Bug{}, explore.Limits{Failures: 1, Observe: func(o *explore.Outcome) {
+		n := 0
+		for _, event := range o.Journal.Events {
+			if event.Kind == journal.FaultStruck && event.Data.(*journal.Fault).Kind == faults.Crash {
+				n++
 			}
-			crashes[n]++
-		},
-	}.Run()
+		}
+		mutex.Lock()
+		defer mutex.Unlock()
+		crashes[n]++
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,36 +67,31 @@ func TestCrashPairCountsMatchTheJournals(t *testing.T) {
 	if !result.Complete || len(result.Unstruck) > 0 {
 		t.Errorf("complete: %v; not triggered: %v", result.Complete, result.Unstruck)
 	}
-	// Every window is a run with one crash; every pair of cells is a run with two.
-	if crashes[1] != result.Windows || crashes[2] != result.Chains(2) || crashes[1]+crashes[2] != result.Runs || len(crashes) != 2 {
-		t.Errorf("the journals show %v; the explorer %d windows, %d pairs, %d runs", crashes, result.Windows, result.Chains(2), result.Runs)
+	// Besides the base, every window is a run with one crash, and every pair of cells one with two.
+	_, windows := result.Chains(1)
+	pairs, _ := result.Chains(2)
+	if want := map[int]int{0: 1, 1: windows, 2: pairs}; !maps.Equal(crashes, want) || 1+windows+pairs != result.Runs {
+		t.Errorf("the journals show %v; the explorer %v, in %d runs", crashes, want, result.Runs)
 	}
-	t.Logf("%d runs: %d windows, %d cells, %d pairs", result.Runs, result.Windows, result.Singles(), result.Chains(2))
 }
 
 func TestEveryStrategyFindsAPlantedBugAndShrinksIt(t *testing.T) {
-	limits := explore.Limits{Failures: 1}
-	for name, find := range map[string]func() ([]explore.Failure, error){
-		"exhaustive": func() ([]explore.Failure, error) {
-			e, err := explore.Exhaustive{Bases: explore.Bases()[:1], Seed: 1, Bug: bug(t, "reap-takes-live"), Limits: limits}.Run()
-			return e.Failures, err
-		},
-		"random": func() ([]explore.Failure, error) {
-			s, err := explore.Random{Seed: 2, Runs: 500, Bug: bug(t, "retry-not-unique"), Limits: limits}.Run()
-			return s.Failures, err
-		},
-		"priorities": func() ([]explore.Failure, error) {
-			s, err := explore.Random{Seed: 4, Runs: 2000, Depth: 3, Bug: bug(t, "subscription-not-unique"), Limits: limits}.Run()
-			return s.Failures, err
-		},
-		"coverage": func() ([]explore.Failure, error) {
-			s, err := explore.Coverage{Seed: 1, Runs: 500, Bug: bug(t, "reap-takes-live"), Limits: limits}.Run()
-			return s.Failures, err
-		},
+	priorities, guided := sweep.Random(1, 2000), sweep.Random(1, 500)
+	priorities.Depth, guided.Guided = 3, true
+	for name, c := range map[string]struct {
+		strategy explore.Strategy
+		mutant   string
+	}{
+		"crashes":    {explore.Crashes{Bases: explore.Bases()[:1], Seed: 1, Equivalents: true}.Rounds, "reap-takes-live"},
+		"places":     {explore.Places{Bases: explore.Bases()[:1], Seed: 1}.Rounds, "reap-takes-live"},
+		"random":     {sweep.Random(1, 500).Rounds, "retry-not-unique"},
+		"priorities": {priorities.Rounds, "subscription-not-unique"},
+		"coverage":   {guided.Rounds, "reap-takes-live"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			failures, err := find()
-			if err != nil || len(failures) == 0 {
+			result, err := explore.Search(c.strategy, bug(t, c.mutant), explore.Limits{Failures: 1})
+			failures := result.Failures
+			if err != nil || len(failures) == 0 || result.Complete {
 				t.Fatalf("found %d, %v", len(failures), err)
 			}
 			smallest := failures[0].Shrink()
@@ -103,11 +104,11 @@ func TestEveryStrategyFindsAPlantedBugAndShrinksIt(t *testing.T) {
 }
 
 func TestShrinkEachShrinksOneFailureOfEachInvariant(t *testing.T) {
-	search, err := explore.Random{Seed: 1, Runs: 2, Bug: bug(t, "publish-stores-nothing")}.Run()
+	search, err := explore.Search(sweep.Random(1, 2).Rounds, bug(t, "publish-stores-nothing"), explore.Limits{})
 	if err != nil || len(search.Failures) == 0 {
 		t.Fatalf("found %d, %v", len(search.Failures), err)
 	}
-	failure := search.Failures[0]
+	failure := search.Failures[len(search.Failures)-1] // it has the most faults
 	smallest := explore.ShrinkEach([]explore.Failure{failure, failure})
 	if len(smallest) != 1 || smallest[0].Violation.Property != failure.Violation.Property {
 		t.Fatalf("got %v, want one failure of %s", smallest, failure.Violation.Property)
@@ -119,18 +120,17 @@ func TestShrinkEachShrinksOneFailureOfEachInvariant(t *testing.T) {
 
 // A search must visit the same runs every time, on any number of cores.
 func TestASearchIsRepeatable(t *testing.T) {
-	hashes := func() (all []string) {
-		search, err := explore.Coverage{Seed: 3, Runs: 30}.Run()
-		if err != nil || !search.Complete || search.Runs != 30 {
-			t.Fatalf("%d runs, %v", search.Runs, err)
+	search := func() *explore.Result {
+		guided := sweep.Random(3, 80) // more than one round
+		guided.Guided = true
+		result, err := explore.Search(guided.Rounds, scenarios.Bug{}, explore.Limits{})
+		if err != nil || !result.Complete || result.Runs != 80 || len(result.Covered.Places) == 0 {
+			t.Fatalf("%+v, %v", result, err)
 		}
-		for place := range search.Covered.Places {
-			all = append(all, place)
-		}
-		return all
+		return result
 	}
-	if a, b := len(hashes()), len(hashes()); a != b || a == 0 {
-		t.Errorf("the first search reached %d places, the second %d", a, b)
+	if a, b := search(), search(); !reflect.DeepEqual(a, b) {
+		t.Errorf("the first search has %+v, the second %+v", a, b)
 	}
 }
 

@@ -2,6 +2,7 @@ package explore
 
 import (
 	"slices"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
@@ -75,4 +76,24 @@ func latencyAlone(s Source, t Terrain) []faults.Fault {
 	t.Store = scenarios.Unguarded // no failover of the guard's store
 	fault, _ := faultAt(s, t, Swarm{[]faults.Kind{faults.SlowDatabase}}, func(p store.Point) bool { return p == protocol.SubscriptionFind })
 	return []faults.Fault{fault}
+}
+
+// crashAtFeature returns nothing, or a crash between the two writes where a feature of the workload
+// meets recovery. A uniformly random fault seldom lands there.
+func crashAtFeature(s Source, w scenarios.Workload, t Terrain, swarm Swarm) []faults.Fault {
+	var points []string
+	hasTimeout := func(topic scenarios.TopicLoad) bool { return topic.Options.Timeout > 0 }
+	if w.Guard != "" && w.Guard != scenarios.Unguarded && (w.ReplaceAt > 0 || slices.ContainsFunc(w.Topics, hasTimeout)) {
+		points = append(points, protocol.Effect, protocol.HandlerEnd)
+	}
+	if len(w.Topics) > 0 && w.Topics[0].DelayAll {
+		points = append(points, string(protocol.AttemptFail))
+	}
+	if len(points) == 0 || !slices.Contains(swarm.Kinds, faults.Crash) {
+		return nil
+	}
+	return []faults.Fault{{
+		Kind: faults.Crash, Process: faults.AnyProcess, Point: oneOf(s, "feature's point", points...), Position: faults.After,
+		Occurrence: oneOf(s, "feature's occurrence", 1, 1, 2), Span: oneOf(s, "downtime", 10*time.Millisecond, t.Poll),
+	}}
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -16,10 +16,7 @@ import (
 
 // Source supplies random numbers: from a seed, or from a property-testing library that shrinks
 // them.
-type Source interface {
-	// Below returns a number from 0 to n-1. The name says what it is for.
-	Below(n int, name string) int
-}
+type Source = search.Source
 
 func oneOf[T any](s Source, name string, values ...T) T { return values[s.Below(len(values), name)] }
 
@@ -55,112 +52,6 @@ func DrawSwarm(s Source) (swarm Swarm) {
 		swarm.Kinds = []faults.Kind{oneOf(s, "only", all.Kinds...)}
 	}
 	return swarm
-}
-
-// DrawWorkload returns a random workload.
-func DrawWorkload(s Source) scenarios.Workload {
-	w := scenarios.Workload{
-		Groups:         oneOf(s, "groups", 1, 1, 1, 2),
-		Partial:        coinFlip(s, "partial"),
-		Publishers:     between(s, 1, 2, "publishers"),
-		Replicas:       between(s, 1, 3, "replicas"),
-		Workers:        between(s, 1, 3, "workers"),
-		LockTimeout:    oneOf(s, "lock timeout", time.Second, 10*time.Second, 30*time.Second),
-		DiscoveryBatch: oneOf(s, "discovery batch", 1, 2, 3, 100),
-		ReconcileBatch: between(s, 1, 3, "reconcile batch"),
-		Mixed:          oneOf(s, "mixed", false, false, false, true),
-		Prefix:         oneOf(s, "prefix", "", "", "", "shop"),
-	}
-	w.LeaveAt = oneOf(s, "leave at", 0, 0, 0, 300*time.Millisecond, w.LockTimeout)
-	w.PollInterval = oneOf(s, "poll interval", w.LockTimeout/5, 3*time.Second)
-	w.HistoryRetention = oneOf(s, "history retention", 0, engine.KeepForever, 2*time.Second)
-	w.EventRetention = oneOf(s, "event retention", 0, 0, 24*time.Hour, engine.KeepForever)
-	if w.LegacyPublishers = oneOf(s, "legacy publishers", 0, 0, 0, 0, 0, 1, 2); w.LegacyPublishers > 0 {
-		// Clocks are skewed by up to five minutes, and drift.
-		w.LegacyWindow, w.PollInterval = 15*time.Minute, 3*time.Second
-		w.HistoryRetention = oneOf(s, "legacy retention", engine.KeepForever, engine.KeepForever, engine.KeepForever, 2*time.Second)
-	}
-	w.Audit = coinFlip(s, "audit")
-	if w.Audit {
-		w.HealthEvery = 25 * time.Second
-	}
-	w.TransactionFor = oneOf(s, "transaction", 0, 0, 0, 100*time.Millisecond, 7*time.Second, 50*time.Second)
-	w.Latest = oneOf(s, "latest", false, false, true)
-	w.JoinAt = oneOf(s, "join at", 0, 0, 500*time.Millisecond, 8*time.Second)
-	if w.Replicas > 1 {
-		w.Upgrade = oneOf(s, "upgrade", false, false, false, true)
-		w.UpgradeAt = oneOf(s, "upgrade at", 0, 100*time.Millisecond, 3*time.Second)
-	}
-	for i := range between(s, 1, 2, "topics") {
-		topic := randomTopic(s, fmt.Sprintf("topic-%d", i+1), w.LockTimeout)
-		if w.DiscoveryBatch == 100 {
-			topic.Events *= oneOf(s, "more events", 1, 3) // which fit into a batch
-		}
-		w.Topics = append(w.Topics, topic)
-	}
-	w.Keyed = oneOf(s, "keyed", false, false, false, true)
-	// Pulse's deliveries expire without regard to the cursor, so they need a long retention.
-	w.PulseLike = w.HistoryRetention <= 0 && oneOf(s, "Pulse-like", false, false, false, true)
-	if w.LockTimeout >= 6*scenarios.RecommendedTimeout {
-		w.ClientTimeout = oneOf(s, "client timeout", 0, scenarios.RecommendedTimeout)
-	}
-	drawFeatures(s, &w)
-	switch s.Below(16, "backlog") {
-	case 10:
-		drawCrowd(s, &w)
-	case 11:
-		drawReminders(s, &w)
-	case 12, 13, 14, 15:
-		drawBacklog(s, &w)
-	}
-	fitOrderingKeys(&w)
-	// Some failures show only later: a report that never comes, or history that expires too early.
-	if oneOf(s, "stay", false, hasBacklog(w), hasBacklog(w), hasBacklog(w), true) {
-		w.StayFor = 4 * w.LockTimeout
-	}
-	return w
-}
-
-// DrawVersion returns a random MongoDB version that the engine supports. Half of the runs get the
-// newest.
-func DrawVersion(s Source) string {
-	return oneOf(s, "MongoDB", "", "", "", "5.0", "6.0", "7.0")
-}
-
-func randomTopic(s Source, name string, lock time.Duration) scenarios.TopicLoad {
-	topic := scenarios.TopicLoad{
-		Name:     name,
-		Events:   between(s, 1, 4, "events"),
-		Together: oneOf(s, "together", 1, 1, 1, 3),
-		Pause:    oneOf(s, "pause", 0, 0, 700*time.Millisecond),
-		Options: engine.SubscribeOptions{
-			Unordered:       coinFlip(s, "unordered"),
-			MaxRetries:      oneOf(s, "retries", engine.NoRetries, 1, 2, 3),
-			RetryDelay:      oneOf(s, "retry delay", engine.NoDelay, 10*time.Millisecond, 2*time.Second),
-			RetryMultiplier: oneOf(s, "multiplier", 2.0, 1, 1.5, 3),
-			MaxConcurrency:  between(s, 1, 3, "limit"),
-		},
-		Do: scenarios.Work{
-			Time:      oneOf(s, "work", 0, 0, lock/5, 2*lock),
-			Later:     oneOf(s, "later work", 0, 0, 0, 2*lock),
-			FailFirst: oneOf(s, "failures", 0, 0, 1, 2, 9),
-			FailBy:    oneOf(s, "failure", scenarios.ByError, scenarios.ByError, scenarios.ByPanic, scenarios.ByExit),
-			Stubborn:  coinFlip(s, "stubborn"),
-			Publish:   oneOf(s, "publish", 0, 0, 0, 1, 3),
-		},
-	}
-	switch oneOf(s, "retry advice", "", "", "", "permanent", "after", "cap") {
-	case "permanent":
-		topic.Do.Permanent = true
-	case "after":
-		topic.Do.RetryAfter = 700 * time.Millisecond
-	case "cap":
-		topic.Options.MaxRetryDelay = 2500 * time.Millisecond
-	}
-	if coinFlip(s, "at most once") {
-		topic.Options.Delivery, topic.Options.MaxRetries = engine.AtMostOnce, 0
-	}
-	return topic
 }
 
 // DrawPlan returns a random schedule and up to seven random faults for the workload.

@@ -1,7 +1,6 @@
 package explore_test
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -18,57 +17,33 @@ import (
 // invariant is violated.
 func TestEveryFaultFiresAtEveryDeclaredPoint(t *testing.T) {
 	long.Only(t)
-	r, err := explore.Places{Seed: 1}.Run()
+	x := explore.Places{Bases: slices.Concat(explore.Bases(), explore.GuardedBases()), Seed: 1}
+	r, err := explore.Search(x.Rounds, scenarios.Bug{}, explore.Limits{})
 	if err != nil || !r.Complete {
 		t.Fatal(err)
 	}
-	if !r.Holds() || r.Reached != r.Declared || r.Declared != len(explore.Declared()) {
-		t.Errorf("%d of %d reached; not: %v; stale: %v", r.Reached, r.Declared, r.Unreached, r.Stale)
+	if unreached := r.Covered.Unreached(); len(unreached) > 0 {
+		t.Errorf("not reached: %v", unreached)
 	}
 	for i := range r.Failures {
 		t.Error(r.Failures[i].String())
 	}
-	t.Logf("%d places, %d runs", r.Declared, r.Runs)
+	t.Logf("%d places, %d runs", len(explore.Declared()), r.Runs)
 }
 
 // The search runs in two shards, whose merged result must be complete.
-func TestUnreachedPointsAndStaleReasonsAreReported(t *testing.T) {
-	x := explore.Places{Seed: 1, Bases: explore.Bases()[:1], Reasons: []explore.Reason{
-		{Places: "* redis.* *", Why: "no guard here"}, {Places: "* event.publish *", Why: "stale: the base publishes"},
-	}}
-	found := explore.Units{}
-	for number := range 2 {
-		x.Shard = explore.Shard{Number: number, Of: 2}
-		part, err := x.Run()
-		if err != nil || len(part.Units) < len(explore.Declared())/2 {
-			t.Fatal(len(part.Units), err)
+func TestUnreachedPointsAreReported(t *testing.T) {
+	unreached := merged(t, 2, func(shard explore.Shard) explore.Strategy {
+		return explore.Places{Bases: explore.Bases()[:1], Seed: 1, Shard: shard}.Rounds
+	}).Covered.Unreached()
+	// One base, of one event and without a guard, cannot recover in every way.
+	for place, want := range map[string]bool{
+		"crash postgres.claim before": true, "crash event.publish before": false, "crash event.publish after": false,
+		"recovery late-event": true, "recovery reap": false,
+	} {
+		if got := slices.Contains(unreached, place); got != want {
+			t.Errorf("%s is listed as not reached: %t, want %t", place, got, want)
 		}
-		maps.Copy(found, part.Units)
-	}
-	x.Shard, x.Found = explore.Shard{}, found
-	r, err := x.Run()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r.Holds() || r.Excused == 0 || !slices.Contains(r.Unreached, "crash postgres.claim before") ||
-		slices.Contains(r.Unreached, "crash redis.claim before") {
-		t.Errorf("excused: %d, not reached: %v", r.Excused, r.Unreached)
-	}
-	if len(r.Stale) != 1 || r.Stale[0].Places != "* event.publish *" {
-		t.Errorf("stale: %v", r.Stale)
-	}
-	branches := 0
-	for _, name := range r.Unreached {
-		if strings.HasPrefix(name, "recovery ") {
-			branches++
-		}
-	}
-	if r.Reached+r.Excused+len(r.Unreached)-branches != r.Declared {
-		t.Errorf("%d, %d and %d are not %d", r.Reached, r.Excused, len(r.Unreached)-branches, r.Declared)
-	}
-	// One base, of one event, cannot recover in every way.
-	if !slices.Contains(r.Unreached, "recovery late-event") || slices.Contains(r.Unreached, "recovery reap") || !r.Branches["reap"] {
-		t.Errorf("branches: %v, not reached: %v", r.Branches, r.Unreached)
 	}
 }
 
@@ -78,7 +53,7 @@ func TestWithoutFaultsThereIsNothingToRecoverFrom(t *testing.T) {
 		if len(base.Plan.Faults) > 0 || base.Workload.Deploy { // that interrupts a handler
 			continue
 		}
-		outcome, err := base.Subject(scenarios.Bug{}).Run(base.Plan, 1)
+		outcome, err := base.Case(1).Run(scenarios.Bug{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,13 +61,6 @@ func TestWithoutFaultsThereIsNothingToRecoverFrom(t *testing.T) {
 		if covered.Add(outcome.Journal); len(covered.Branches) > 0 {
 			t.Errorf("%s: %v", base.Name, covered.Branches)
 		}
-	}
-}
-
-func TestThePlacesFindAPlantedBug(t *testing.T) {
-	r, err := explore.Places{Seed: 1, Bases: explore.Bases()[:1], Bug: bug(t, "reap-takes-live"), Limits: explore.Limits{Failures: 1}}.Run()
-	if err != nil || len(r.Failures) == 0 || r.Complete {
-		t.Errorf("%+v, %v", r, err)
 	}
 }
 
@@ -105,7 +73,7 @@ func TestEveryVisitedPointIsDeclared(t *testing.T) {
 	}
 	known = slices.Concat(known, protocol.UserSteps, sim.RedisPoints, sim.PostgresPoints)
 	for _, base := range slices.Concat(explore.Bases(), explore.GuardedBases()) {
-		outcome, err := base.Subject(scenarios.Bug{}).Run(base.Plan, 1)
+		outcome, err := base.Case(1).Run(scenarios.Bug{})
 		if err != nil {
 			t.Fatal(err)
 		}

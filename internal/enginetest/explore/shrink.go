@@ -3,6 +3,7 @@ package explore
 import (
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -34,14 +35,43 @@ func ShrinkEach(failures []Failure) []*Failure {
 	return smallest
 }
 
-// Simpler implements Simpler: fewer topics, events and processes, and simpler handlers.
+// Simpler implements Simpler: fewer calls, topics, events and processes, and simpler handlers.
 func (l Load) Simpler() iter.Seq[Subject] {
 	return func(yield func(Subject) bool) {
+		for script := range simplerScripts(l.Workload.Calls) {
+			w := l.Workload
+			if w.Calls = script; !yield(Load{w, l.Bug}) {
+				return
+			}
+		}
 		for _, change := range simplifications {
 			w := l.Workload
 			w.Topics = slices.Clone(w.Topics)
 			if change(&w) && !yield(Load{w, l.Bug}) {
 				return
+			}
+		}
+	}
+}
+
+// simplerScripts yields a script of calls without some of its lines, and then without an argument,
+// which gets its default. The first line opens the engine, and stays.
+func simplerScripts(lines []string) iter.Seq[[]string] {
+	return func(yield func([]string) bool) {
+		for size := len(lines) / 2; size > 0; size /= 2 {
+			for end := len(lines); end > size; end -= size {
+				if !yield(slices.Delete(slices.Clone(lines), end-size, end)) {
+					return
+				}
+			}
+		}
+		for i, line := range lines {
+			words := strings.Fields(line)
+			for w := 1; w < len(words); w++ {
+				shorter := strings.Join(slices.Delete(slices.Clone(words), w, w+1), " ")
+				if !yield(slices.Replace(slices.Clone(lines), i, i+1, shorter)) {
+					return
+				}
 			}
 		}
 	}
@@ -63,11 +93,6 @@ var simplifications = []func(*scenarios.Workload) bool{
 	func(w *scenarios.Workload) bool { return lower(&w.SweepEvery, 0) },
 	func(w *scenarios.Workload) bool { was := w.Partial; w.Partial = false; return was },
 	func(w *scenarios.Workload) bool { return lower(&w.LeaveAt, 0) },
-	func(w *scenarios.Workload) bool {
-		was := w.Guard
-		w.Guard = scenarios.Unguarded
-		return was != w.Guard && was != ""
-	},
 	func(w *scenarios.Workload) bool { return decrement(&w.Replicas) },
 	func(w *scenarios.Workload) bool { return decrement(&w.Workers) },
 	func(w *scenarios.Workload) bool { return lower(&w.RollAt, 0) },

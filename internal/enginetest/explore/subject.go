@@ -23,14 +23,13 @@ type Outcome struct {
 	// decide within its bound.
 	Undecided int
 
-	cases caseCounts
+	exercised Exercised
 }
 
 // Judge checks all invariants of a finished run.
-func Judge(run *scenarios.Run) *Outcome { return outcomeOf(run, properties.Check(run.Journal)) }
-
-func outcomeOf(run *scenarios.Run, verdicts []properties.Verdict) *Outcome {
-	outcome := &Outcome{Run: run, cases: countsOf(verdicts)}
+func Judge(run *scenarios.Run) *Outcome {
+	verdicts := properties.Check(run.Journal)
+	outcome := &Outcome{Run: run, exercised: exercisedIn(verdicts)}
 	for _, verdict := range verdicts {
 		outcome.Violations = append(outcome.Violations, verdict.Violations...)
 		outcome.Undecided += verdict.Undecided

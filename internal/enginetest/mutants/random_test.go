@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
@@ -98,7 +99,7 @@ func search(t *testing.T, program *planting.Program, name string, runs int, sele
 	}
 	defer mutant.Close()
 	for run := range runs {
-		if !selected(explore.Random{Seed: 1}.Case(run)) {
+		if !selected(sweep.Random(1, runs).Case(run)) {
 			continue
 		}
 		trial := trials.Trial{Drawn: run + 1}

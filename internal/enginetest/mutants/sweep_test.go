@@ -3,17 +3,13 @@
 package mutants_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
-	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 // The sweep knows nothing of these mutants, and does not get their workloads.
@@ -38,7 +34,11 @@ func requireKills(t *testing.T, s *sweep.Sweep, names ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runs := runsOf(t, s)
+	cases, err := s.All()
+	if err != nil {
+		t.Fatal(err)
+	}
+	runs := trials.Saved(cases)
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -61,29 +61,4 @@ func requireKills(t *testing.T, s *sweep.Sweep, names ...string) {
 			t.Errorf("it survives %d runs", len(runs))
 		})
 	}
-}
-
-func runsOf(t *testing.T, s *sweep.Sweep) (all []trials.Trial) {
-	for len(s.Cases()) > 0 {
-		cases := s.Cases()
-		for _, c := range cases {
-			var text strings.Builder
-			saved := savedrun.File{Workload: c.Workload, Plan: c.Plan, Seed: c.Seed}
-			if err := saved.Write(&text); err != nil {
-				t.Fatal(err)
-			}
-			all = append(all, trials.Trial{Saved: text.String()})
-		}
-		err := s.Round(func(i int) (*journal.Journal, error) {
-			run, err := cases[i].Run(scenarios.Bug{})
-			if err != nil {
-				return nil, err
-			}
-			return run.Journal, nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	return all
 }

@@ -343,5 +343,9 @@ func rollBack(l *load) {
 	for i := range l.Workload.Topics {
 		l.Workload.Topics[i].Delay = 35 * time.Second
 	}
-	l.Workload.RollBackFor = 65 * time.Second // the commands of the stopped deploy can arrive for a minute
+	l.Workload.RollBackFor = lateCommands
 }
+
+// lateCommands is how long a rollback waits, since a stopped deploy's commands can arrive for a
+// minute. docs/engine/operating.md waits too.
+const lateCommands = 65 * time.Second

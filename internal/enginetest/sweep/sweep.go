@@ -1,5 +1,6 @@
-// Package sweep generates the engine's runs for "go test ./properties". A random fault seldom hits
-// a rare path at the moment that matters, so a sweep aims its faults by what earlier runs did.
+// Package sweep generates the engine's workloads, and has the strategy of "go test ./properties".
+// A random fault seldom hits a rare path at the moment that matters, so a sweep aims its faults by
+// what earlier runs did. The random strategies draw from the same settings (random.go).
 //
 // It works in rounds. The first runs small workloads, each with its own subset of the engine's
 // features (loads.go). The second calls the API at each of their steps (actions.go). Each later
@@ -17,8 +18,8 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
+	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 // Usual is the seed of "go test ./properties".
@@ -65,9 +66,7 @@ func (n *node) asCase() explore.Case {
 	if n.parent == nil {
 		return n.load.Case
 	}
-	c := n.parent.asCase()
-	c.Plan.Faults = append(slices.Clip(c.Plan.Faults), n.fault.faults()...)
-	return c
+	return n.parent.asCase().With(n.fault.faults()...)
 }
 
 // New returns a sweep before its first round.
@@ -102,32 +101,40 @@ func (s *Sweep) Cases() []explore.Case {
 	return cases
 }
 
-// Round calls run on all cores, with the index of each of the Cases. It chooses the next round from
-// their journals, and recycles those.
-func (s *Sweep) Round(run func(i int) (*journal.Journal, error)) error {
-	candidates, reached := make([][]*node, len(s.next)), make([]reach, len(s.next))
-	err := explore.Each(len(s.next), func(i int) error {
-		j, err := run(i)
-		if err != nil {
-			return err
+// Rounds implements explore.Strategy. It chooses each round from the journals of the one before.
+func (s *Sweep) Rounds(yield func([]explore.Trial) bool) {
+	for len(s.next) > 0 {
+		round := explore.TrialsOf(s.Cases()...)
+		candidates, reached := make([][]*node, len(round)), make([]reach, len(round))
+		if !yield(explore.Watching(round, func(i int, o *explore.Outcome) {
+			writes := writesIn(o.Journal)
+			visits := s.next[i].visits(o.Journal, writes)
+			reached[i] = s.next[i].reach(visits, o.Journal.Steps())
+			candidates[i] = s.next[i].successors(visits, writes, o.Journal.Steps())
+		})) {
+			return
 		}
-		writes := writesIn(j)
-		visits := s.next[i].visits(j, writes)
-		reached[i] = s.next[i].reach(visits, j.Steps())
-		candidates[i] = s.next[i].successors(visits, writes, j.Steps())
-		j.Recycle()
-		return nil
-	})
-	s.reached = append(s.reached, reached...)
-	for _, n := range s.next {
-		s.crossed = append(s.crossed, n.crossed...)
+		s.reached = append(s.reached, reached...)
+		for _, n := range s.next {
+			s.crossed = append(s.crossed, n.crossed...)
+		}
+		if s.next = s.choose(s.due(slices.Concat(candidates...))); len(s.next) == 0 {
+			s.next, s.small = s.small, nil
+		}
 	}
-	s.next = s.choose(s.due(slices.Concat(candidates...)))
-	if len(s.next) == 0 {
-		s.next = s.small
-		s.small = nil
-	}
-	return err
+}
+
+// All returns the cases of the whole sweep. It has to run them, since each round follows from the
+// one before.
+func (s *Sweep) All() (cases []explore.Case, err error) {
+	_, err = explore.Search(func(yield func([]explore.Trial) bool) {
+		for round := range s.Rounds {
+			if cases = append(cases, s.Cases()...); !yield(round) {
+				return
+			}
+		}
+	}, scenarios.Bug{}, explore.Limits{})
+	return cases, err
 }
 
 // due holds the other candidates back while there are actions to aim.

@@ -34,28 +34,41 @@ func TestEveryOptionIsATraitOfSomeLoad(t *testing.T) {
 	}
 }
 
+// runRounds runs the sweep until stop returns true, which gets each round before it runs. Every
+// fault that the sweep adds must fire.
+func runRounds(t *testing.T, s *Sweep, stop func(round []*node) bool) {
+	result, err := explore.Search(func(yield func([]explore.Trial) bool) {
+		for round := range s.Rounds {
+			if stop(s.next) || !yield(round) {
+				return
+			}
+		}
+	}, scenarios.Bug{}, explore.Limits{Observe: func(o *explore.Outcome) {
+		if added := o.Plan.Faults; len(added) > 0 && slices.Contains(o.Unstruck, added[len(added)-1]) {
+			t.Errorf("not triggered: %v", o.Unstruck)
+		}
+	}})
+	if err != nil || len(result.Failures) > 0 {
+		t.Fatal(err, result.Failures)
+	}
+}
+
+func sweepOver(w scenarios.Workload) *Sweep {
+	return &Sweep{tried: map[aim]*coverage{}, next: []*node{{load: &load{Case: explore.Case{Workload: w, Seed: 1}}}}}
+}
+
 // sweepOf runs the first rounds of a sweep of one workload, and returns their runs' plans.
 func sweepOf(t *testing.T, w scenarios.Workload, rounds int) (plans []string, last []explore.Case) {
-	s := &Sweep{tried: map[aim]*coverage{}, next: []*node{{load: &load{Case: explore.Case{Workload: w, Seed: 1}}}}}
-	for range rounds {
-		cases := s.Cases()
-		err := s.Round(func(i int) (*journal.Journal, error) {
-			run, err := cases[i].Run(scenarios.Bug{})
-			if err != nil {
-				return nil, err
-			}
-			if len(run.Unstruck) > 0 {
-				t.Errorf("not triggered: %v", run.Unstruck)
-			}
-			return run.Journal, nil
-		})
-		if err != nil {
-			t.Fatal(err)
+	s := sweepOver(w)
+	runRounds(t, s, func(round []*node) bool {
+		if rounds--; rounds < 0 {
+			return true
 		}
-		for _, c := range cases {
-			plans = append(plans, c.Plan.String())
+		for _, n := range round {
+			plans = append(plans, n.asCase().Plan.String())
 		}
-	}
+		return false
+	})
 	return plans, s.Cases()
 }
 
@@ -166,21 +179,13 @@ func TestEachActionStandsAtEachStepAndFaultsFollowIt(t *testing.T) {
 }
 
 func TestSomeRunsHaveABurst(t *testing.T) {
-	s := &Sweep{tried: map[aim]*coverage{}, next: []*node{{load: &load{Case: explore.Case{Workload: retriedByAnOperator, Seed: 1}}}}}
 	longest := 0
-	for len(s.next) > 0 {
-		cases := s.Cases()
-		for _, n := range s.next {
+	runRounds(t, sweepOver(retriedByAnOperator), func(round []*node) bool {
+		for _, n := range round {
 			longest = max(longest, n.aim.burst)
 		}
-		err := s.Round(func(i int) (*journal.Journal, error) {
-			run, err := cases[i].Run(scenarios.Bug{})
-			return run.Journal, err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+		return false
+	})
 	if longest != longestBurst {
 		t.Errorf("the longest burst has %d further faults", longest)
 	}
@@ -188,25 +193,12 @@ func TestSomeRunsHaveABurst(t *testing.T) {
 
 func TestEachTimerGetsTwoFaultsThatFire(t *testing.T) {
 	pairs := map[*load]int{}
-	for s := NewTimed(Usual); len(s.next) > 0; {
-		nodes := s.next
-		err := s.Round(func(i int) (*journal.Journal, error) {
-			run, err := nodes[i].asCase().Run(scenarios.Bug{})
-			if err != nil {
-				return nil, err
-			}
-			if slices.Contains(run.Unstruck, nodes[i].fault.Fault) {
-				t.Errorf("want the fault to fire, but it was not triggered: %v", nodes[i].fault)
-			}
-			return run.Journal, nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, n := range nodes {
+	runRounds(t, NewTimed(Usual), func(round []*node) bool {
+		for _, n := range round {
 			pairs[n.load] += n.aim.inPair / 2
 		}
-	}
+		return false
+	})
 	for l, got := range pairs {
 		if want := len(firstOfPair) * len(secondOfPair) / 2; got < want {
 			t.Errorf("the timer of %v has %d runs with two faults, want at least %d: %s", l.timer.writes, got, want, l.Workload)

@@ -32,8 +32,7 @@ type Search struct {
 	Assertions   string // a file
 
 	seen   *reports.Sweep
-	shards []*explore.Search // to be merged, of random and pct
-	units  explore.Units     // to be merged, of the other strategies
+	shards []*explore.Result // to be merged
 	// A shard is from a version that did not count the runs that exercise each invariant.
 	uncounted bool
 }
@@ -65,9 +64,8 @@ type searchResult struct {
 	Found          []shrunkFailure   `json:"failures"`
 	Exercised      explore.Exercised `json:"exercised,omitempty"`
 
-	uncounted bool            // Exercised is unknown
-	search    *explore.Search // set by random and pct
-	units     explore.Units   // set by a shard of the other strategies
+	uncounted bool // Exercised is unknown
+	found     *explore.Result
 	failures  []explore.Failure
 	// Whether each declared injection point was reached; nil if the strategy does not measure it.
 	points map[string]bool
@@ -128,10 +126,16 @@ func invariantID(v finding.Violation) string {
 }
 
 func (x *Search) runStrategy(ctx context.Context) (*searchResult, error) {
-	result, err := Strategies.ByName(x.Strategy).Stages(x)
+	strategy := Strategies.ByName(x.Strategy).Stages(x)
+	found, err := x.runOrMerge(strategy.rounds)
 	if err != nil {
 		return nil, err
 	}
+	result := &searchResult{
+		Runs: found.Runs, Steps: found.Steps, Complete: found.Complete, Undecided: found.Undecided,
+		Exercised: found.Exercised, failures: found.Failures, found: found,
+	}
+	strategy.describe(found, result)
 	if x.uncounted {
 		result.Exercised, result.uncounted = nil, true
 	}

@@ -60,7 +60,7 @@ func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] 
 func (r *searchResult) coverageCheck() reports.Check {
 	check := reports.Check{
 		Name:       "coverage",
-		Statement:  "Every injection point and recovery branch is reached, or listed as unreachable.",
+		Statement:  "Every injection point and recovery branch is reached.",
 		Violations: []reports.Violation{},
 	}
 	if r.CoverageFailed {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"reflect"
 	"strings"
 
@@ -23,8 +22,9 @@ type ShardFile struct {
 	// Args are the search's arguments, without --shard.
 	Args   []string
 	Shard  explore.Shard
-	Search *explore.Search `json:",omitzero"` // set by random and pct
-	Units  explore.Units   `json:",omitzero"` // set by the other strategies
+	Search *explore.Result `json:",omitzero"`
+	// Units are read from older files of crashes and places, which have a result for each fault.
+	Units map[int]*explore.Result `json:",omitzero"`
 	// Counted is set if the results say which invariants were exercised. Older files do not.
 	Counted bool
 }
@@ -68,7 +68,7 @@ func (x *Search) RunShard(ctx context.Context, args []string, out, stderr io.Wri
 	if result.Interrupted {
 		return false, errors.New("interrupted: a shard that is not complete is of no use")
 	}
-	file := ShardFile{Version: shardVersion, Shard: x.Shard, Search: result.search, Units: result.units, Counted: true}
+	file := ShardFile{Version: shardVersion, Shard: x.Shard, Search: result.found, Counted: true}
 	for i := 0; i < len(args); i++ {
 		name, _, joined := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
 		if name != "shard" {
@@ -82,13 +82,16 @@ func (x *Search) RunShard(ctx context.Context, args []string, out, stderr io.Wri
 
 // Merge makes Run combine the results of the shards instead of searching.
 func (x *Search) Merge(shards []*ShardFile) {
-	x.shards, x.units, x.Limits.Failures = []*explore.Search{}, explore.Units{}, 0
+	x.shards, x.Limits.Failures = []*explore.Result{}, 0
 	for _, shard := range shards {
 		if shard.Search != nil {
 			x.shards = append(x.shards, shard.Search)
 		}
+		for _, unit := range shard.Units {
+			unit.Complete = true
+			x.shards = append(x.shards, unit)
+		}
 		x.uncounted = x.uncounted || !shard.Counted
-		maps.Copy(x.units, shard.Units)
 	}
 }
 
@@ -129,9 +132,9 @@ func ParseShards(files []textfile.File) (shards []*ShardFile, err error) {
 }
 
 // runOrMerge runs the search, or merges its shards if there are any.
-func (x *Search) runOrMerge(search explore.Random) (*explore.Search, error) {
+func (x *Search) runOrMerge(strategy explore.Strategy) (*explore.Result, error) {
 	if x.shards != nil {
-		return search.Merge(x.shards)
+		return explore.Merge(x.shards, BugOf(x.Mutant))
 	}
-	return search.Run()
+	return explore.Search(strategy, BugOf(x.Mutant), x.Limits)
 }

@@ -8,96 +8,96 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 )
 
-// Strategies are the values of --strategy.
-var Strategies = search.Table[func(*Search) (*searchResult, error)]{
+// Strategies are the values of --strategy. Each is a preset of explore.Search.
+var Strategies = search.Table[func(*Search) preset]{
 	{Name: "crashes", Alias: "exhaustive", Stages: (*Search).crashes, Does: "a crash at every injection point, up to --depth crashes a run"},
 	{Name: "random", Stages: (*Search).random, Does: "random workloads, faults and schedules"},
 	{Name: "pct", Stages: (*Search).random, Does: "random, with priority scheduling for bugs of depth --depth"},
-	{Name: "coverage", Stages: (*Search).coverage, Does: "random, mutating the runs that reached something new"},
+	{Name: "coverage", Stages: (*Search).random, Does: "random, mutating the runs that reached something new"},
 	{Name: "places", Stages: (*Search).places, Does: "every fault at every injection point; fails if one is missed"},
 }
 
-func (x *Search) crashes() (*searchResult, error) {
-	depth := cmp.Or(x.Depth, 2)
-	e, err := explore.Exhaustive{
-		Bases: x.Bases, Seed: x.Seed, Bug: BugOf(x.Mutant), Depth: depth, Shard: x.Shard, Found: x.units, Limits: x.Limits,
-	}.Run()
-	if err != nil {
-		return nil, err
-	}
-	cells := len(explore.Cells())
-	lines := []string{
-		fmt.Sprintf("%d crash windows in %d base runs, one for each occurrence of an injection point", e.Windows, len(x.Bases)),
-		fmt.Sprintf("point × position: %d of %d", e.Singles(), cells),
-	}
-	if depth > 1 {
-		lines = append(lines, fmt.Sprintf(
-			"ordered pairs of them: %d of %d; the others do not follow each other in these runs", e.Chains(2), cells*cells))
-	}
-	for n := 3; n <= depth; n++ {
-		lines = append(lines, fmt.Sprintf("chains of %d: %d", n, e.Chains(n)))
-	}
-	if e.Same > 0 {
-		lines = append(lines, fmt.Sprintf("%d were pruned: the process had only read since the previous window", e.Same))
-	}
-	if len(e.Unstruck) > 0 {
-		lines = append(lines, fmt.Sprintf("crashes not triggered: %d", len(e.Unstruck)))
-	}
-	return &searchResult{
-		Runs: e.Runs, Steps: e.Steps, Complete: e.Complete, Summary: lines, Undecided: e.Undecided,
-		Exercised: e.Exercised, failures: e.Failures, units: e.Units,
-	}, nil
+// preset is a strategy, with the function that adds what it has measured to the result.
+type preset struct {
+	rounds   explore.Strategy
+	describe func(*explore.Result, *searchResult)
 }
 
-func (x *Search) random() (*searchResult, error) {
-	depth := 0
+func (x *Search) crashes() preset {
+	crashes := explore.Crashes{
+		Bases: x.Bases, Seed: x.Seed, Depth: cmp.Or(x.Depth, 2), Shard: x.Shard, Equivalents: x.seen != nil || x.Mutant != nil,
+	}
+	return preset{crashes.Rounds, func(found *explore.Result, r *searchResult) {
+		cells := len(explore.Cells())
+		_, windows := found.Chains(1)
+		r.say("%d crash windows in %d base runs, one for each occurrence of an injection point", windows, len(x.Bases))
+		r.say("point × position: %d of %d", cells-len(found.Unvisited()), cells)
+		for length := 2; length <= crashes.Depth; length++ {
+			if chains, _ := found.Chains(length); length == 2 {
+				r.say("ordered pairs of them: %d of %d; the others do not follow each other in these runs", chains, cells*cells)
+			} else {
+				r.say("chains of %d: %d", length, chains)
+			}
+		}
+		if found.Same > 0 {
+			r.say("%d were pruned: the process had only read since the previous window", found.Same)
+		}
+		if len(found.Unstruck) > 0 {
+			r.say("crashes not triggered: %d", len(found.Unstruck))
+		}
+	}}
+}
+
+func (x *Search) random() preset {
+	random := sweep.Random(x.Seed, x.Runs)
+	random.Shard, random.Guided = x.Shard, x.Strategy == "coverage"
 	if x.Strategy == "pct" {
-		depth = cmp.Or(x.Depth, 3)
+		random.Depth = cmp.Or(x.Depth, 3)
 	}
-	random := explore.Random{Seed: x.Seed, Runs: x.Runs, Depth: depth, Shard: x.Shard, Bug: BugOf(x.Mutant), Limits: x.Limits}
-	s, err := x.runOrMerge(random)
-	if err != nil {
-		return nil, err
-	}
-	result := newSearchResult(s)
-	result.search = s
-	if depth > 0 {
-		result.Summary = append(result.Summary, fmt.Sprintf(
-			"a bug of depth %d is found by a run with a probability of at least %.2g, for up to %d tasks and %d steps",
-			depth, s.Guarantee(depth), s.Most, s.Longest))
-	}
-	return result, nil
+	return preset{random.Rounds, func(found *explore.Result, r *searchResult) {
+		r.sayCoverage(found.Covered)
+		r.say("fault × state of the protocol: %d different", len(found.Covered.States))
+		r.say("%s", pairSummary(found.Covered.Pairs))
+		if random.Depth > 0 {
+			r.say("a bug of depth %d is found by a run with a probability of at least %.2g, for up to %d tasks and %d steps",
+				random.Depth, found.Guarantee(random.Depth), found.Most, found.Longest)
+		}
+	}}
 }
 
-func (x *Search) coverage() (*searchResult, error) {
-	s, err := explore.Coverage{Seed: x.Seed, Runs: x.Runs, Bug: BugOf(x.Mutant), Limits: x.Limits}.Run()
-	if err != nil {
-		return nil, err
-	}
-	return newSearchResult(s), nil
+func (x *Search) places() preset {
+	return preset{explore.Places{Bases: x.Bases, Seed: x.Seed, Shard: x.Shard}.Rounds, func(found *explore.Result, r *searchResult) {
+		if r.sayCoverage(found.Covered); !found.Complete {
+			return
+		}
+		for _, place := range found.Covered.Unreached() {
+			r.CoverageFailed = true
+			r.say("NOT REACHED: %s", place)
+		}
+	}}
 }
 
-func (x *Search) places() (*searchResult, error) {
-	r, err := explore.Places{Bases: x.Bases, Seed: x.Seed, Bug: BugOf(x.Mutant), Shard: x.Shard, Found: x.units, Limits: x.Limits}.Run()
-	if err != nil {
-		return nil, err
+func (r *searchResult) say(format string, values ...any) {
+	r.Summary = append(r.Summary, fmt.Sprintf(format, values...))
+}
+
+// sayCoverage records which injection points were reached, and which recovery branches were taken.
+func (r *searchResult) sayCoverage(covered *explore.Covered) {
+	reached := 0
+	r.points, r.branches = map[string]bool{}, map[string]bool{}
+	for _, branch := range explore.Branches {
+		r.branches[branch.Name] = covered.Branches[branch.Name] > 0
 	}
-	lines := []string{
-		fmt.Sprintf("fault × point × position: %d of %d declared, %d more listed as unreachable", r.Reached, r.Declared, r.Excused),
-		branchSummary(func(name string) bool { return r.Branches[name] }),
+	for _, point := range explore.Declared() {
+		if r.points[point] = covered.Places[point] > 0; r.points[point] {
+			reached++
+		}
 	}
-	for _, point := range r.Unreached {
-		lines = append(lines, "NOT REACHED: "+point)
-	}
-	for _, reason := range r.Stale {
-		lines = append(lines, "STALE: listed as unreachable, but reached or gone: "+reason.String())
-	}
-	return &searchResult{
-		Runs: r.Runs, Steps: r.Steps, Complete: r.Complete, Summary: lines, Undecided: r.Undecided, failures: r.Failures,
-		Exercised: r.Exercised, units: r.Units, points: r.Places, branches: r.Branches, CoverageFailed: r.Complete && !r.Holds(),
-	}, nil
+	r.say("fault × point × position: %d of %d declared", reached, len(r.points))
+	r.say("%s", branchSummary(func(name string) bool { return r.branches[name] }))
 }
 
 // branchSummary counts the recovery branches taken, and names the missed ones.
@@ -130,27 +130,4 @@ func pairSummary(runs map[string]int) string {
 	}
 	rarest := slices.MinFunc(all, func(a, b string) int { return runs[a] - runs[b] })
 	return fmt.Sprintf("%s; the rarest, %s, in %d runs", line, rarest, runs[rarest])
-}
-
-func newSearchResult(s *explore.Search) *searchResult {
-	declared := explore.Declared()
-	reached, points, branches := 0, map[string]bool{}, map[string]bool{}
-	for _, branch := range explore.Branches {
-		branches[branch.Name] = s.Covered.Branches[branch.Name] > 0
-	}
-	for _, point := range declared {
-		if points[point] = s.Covered.Places[point] > 0; points[point] {
-			reached++
-		}
-	}
-	return &searchResult{
-		points: points, branches: branches, Runs: s.Runs, Steps: s.Steps, Complete: s.Complete,
-		Undecided: s.Undecided, Exercised: s.Exercised, failures: s.Failures,
-		Summary: []string{
-			fmt.Sprintf("fault × point × position: %d of %d declared", reached, len(declared)),
-			fmt.Sprintf("fault × state of the protocol: %d different", len(s.Covered.States)),
-			branchSummary(func(name string) bool { return branches[name] }),
-			pairSummary(s.Covered.Pairs),
-		},
-	}
 }

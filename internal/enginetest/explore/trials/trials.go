@@ -18,6 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/regressions"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -92,7 +93,7 @@ func lostRequestTrials() (all []Trial) {
 		panic(err) // the bases are part of the program
 	}
 	for _, one := range cases {
-		all = append(all, Trial{Fault: one.Fault.String(), Base: one.Base.Name})
+		all = append(all, Trial{Fault: one.Plan.Faults[len(one.Plan.Faults)-1].String(), Base: one.Name})
 	}
 	return all
 }
@@ -169,7 +170,7 @@ func (b *Bench) Run(t Trial) (*Verdict, error) {
 	case t.Saved != "":
 		return b.saved(t)
 	}
-	random := explore.Random{Seed: 1}.Case(t.Drawn - 1)
+	random := sweep.Random(1, 0).Case(t.Drawn - 1)
 	return runTrial(t, random.Workload, random.Plan, random.Seed)
 }
 

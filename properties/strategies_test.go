@@ -1,0 +1,135 @@
+package properties_test
+
+// The presets of the search other than the sweep.
+
+import (
+	"errors"
+	"flag"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"slices"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+func TestEveryLoadHolds(t *testing.T) {
+	var trials []explore.Trial
+	for _, load := range explore.Loads() {
+		trials = append(trials, explore.Trial{Name: load.Name, Case: load.Case(1)})
+	}
+	searchtest.Require(t, explore.Once(trials...), func(o *explore.Outcome) {
+		for _, fault := range o.Unstruck {
+			if fault.Kind != faults.Drop { // fires only if there is a notification to drop
+				t.Errorf("%s was not triggered in %s", fault, o.Workload)
+			}
+		}
+	})
+}
+
+// The random search of "simrun explore".
+func TestRandomPlansKeepEveryInvariant(t *testing.T) {
+	searchtest.OnlyInWhole(t)
+	searchtest.Require(t, sweep.Random(1, 200).Rounds)
+}
+
+// Few random cases have this many features, so the test above seldom meets one.
+func TestCrowdedWorkloadsKeepEveryInvariant(t *testing.T) {
+	searchtest.OnlyInWhole(t)
+	var crowded []explore.Case
+	for number := 0; len(crowded) < 60; number++ {
+		c := sweep.Random(1, 0).Case(number)
+		w, topic := c.Workload, c.Workload.Topics[0]
+		if w.ReplaceAt > 0 && w.Guard != scenarios.Unguarded && w.Codec != "" && topic.Delay > 0 && topic.Do.SnoozeUntil > 0 {
+			crowded = append(crowded, c)
+		}
+	}
+	searchtest.Require(t, explore.Once(explore.TrialsOf(crowded...)...))
+}
+
+// TestEveryCommandToleratesALostRequestOrReply fails the command of every call site.
+func TestEveryCommandToleratesALostRequestOrReply(t *testing.T) {
+	searchtest.OnlyInWhole(t)
+	requests, err := explore.LostRequests()
+	replies, failure := explore.LostReplies()
+	if err = errors.Join(err, failure); err != nil || len(requests)+len(replies) < 400 {
+		t.Fatalf("%d cases, %v", len(requests)+len(replies), err)
+	}
+	// The lost reply of a read equals its lost request: the outcome is unknown, and nothing changes.
+	replies = slices.DeleteFunc(replies, func(trial explore.Trial) bool {
+		point := trial.Plan.Faults[len(trial.Plan.Faults)-1].Point
+		return slices.ContainsFunc(protocol.Steps(), func(step protocol.Step) bool { return string(step.Point) == point && !step.Write })
+	})
+	searchtest.Require(t, explore.Once(append(requests, replies...)...))
+}
+
+// declaredPoints counts the store.Point constants in the source, independently of the table of
+// steps.
+func declaredPoints(t *testing.T) (count int) {
+	t.Helper()
+	file, err := parser.ParseFile(token.NewFileSet(), "../internal/protocol/steps.go", nil, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ast.Inspect(file, func(node ast.Node) bool {
+		if constant, ok := node.(*ast.ValueSpec); ok {
+			if kind, ok := constant.Type.(*ast.SelectorExpr); ok && kind.Sel.Name == "Point" {
+				count += len(constant.Names)
+			}
+		}
+		return true
+	})
+	return count
+}
+
+// everyOccurrence is opt-in: go test ./properties -run Crash -every-occurrence
+var everyOccurrence = flag.Bool("every-occurrence", false,
+	"crash at every occurrence of a point in every base; by default, only in the bases that reach a new point, "+
+		"and all but the first stop after three")
+
+// basesWithNewPoints leaves out each base whose points the earlier ones have all reached. The sweep
+// and the generated calls crash such workloads in many more combinations.
+func basesWithNewPoints(t *testing.T) (needed []explore.Base) {
+	reached := map[string]bool{}
+	for _, base := range explore.Bases() {
+		run, err := base.Workload.Run(base.Plan, 1, scenarios.Bug{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := len(reached)
+		for _, window := range explore.Windows(run.Journal) {
+			reached[window.Point] = true
+		}
+		if len(reached) > before {
+			needed = append(needed, base)
+		}
+	}
+	return needed
+}
+
+// TestACrashAtEveryPointAndPositionConverges kills a process at each injection point that one event
+// and two workers reach, and compares the number visited with the source.
+func TestACrashAtEveryPointAndPositionConverges(t *testing.T) {
+	searchtest.OnlyInWhole(t)
+	crashes := explore.Crashes{Bases: explore.Bases(), Seed: 1}
+	if !*everyOccurrence {
+		crashes.Bases, crashes.Occurrences = basesWithNewPoints(t), 3
+	}
+	result := searchtest.Require(t, crashes.Rounds)
+	// Three positions for each of the engine's steps and the effect, two for the start and end of a
+	// handler.
+	want := 3*(declaredPoints(t)+1) + 2*(len(protocol.UserSteps)-1)
+	visited := len(explore.Cells()) - len(result.Unvisited())
+	_, windows := result.Chains(1)
+	t.Logf("point × position: %d of %d visited, at %d windows of %d bases; %d crashes are the same as others",
+		visited, want, windows, len(crashes.Bases), result.Same)
+	if visited != want {
+		t.Errorf("not visited: %v", result.Unvisited())
+	}
+}
