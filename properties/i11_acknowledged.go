@@ -60,7 +60,7 @@ func (d *acknowledgedChecker) wrote(s *State, c *Change[Attempt]) {
 	if now.Status == "success" && (c.Before == nil || c.Before.Status != "success") {
 		s.checked() // against every later start
 		h, subscription := s.currentHandler(now), s.SubscriptionOf(now.Group, now.Topic)
-		awaited := h != nil && subscription != nil && !d.lapsed[now.ID] && s.awaitedBySuccessor(subscription, h.Started)
+		awaited := h != nil && subscription != nil && !d.lapsed[now.ID] && s.awaitedBySuccessor(subscription, h)
 		d.succeeded[now.Group+"\x00"+now.EventID] = success{now.DeliveryID, s.Now, awaited}
 		if awaited && subscription.successor != "" && slices.ContainsFunc(s.Handlers, func(other *Handler) bool {
 			return other.Group == subscription.successor && other.EventID == now.EventID

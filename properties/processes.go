@@ -215,7 +215,7 @@ func (s *State) handlerStarted(event *journal.Event, attempt *journal.Attempt) {
 		}
 	}
 	if subscription := s.SubscriptionOf(h.Group, h.Topic); subscription != nil {
-		h.awaited = s.awaitedBySuccessor(subscription, h.Started)
+		h.awaited = s.awaitedBySuccessor(subscription, h)
 	}
 	s.addHandler(h)
 }

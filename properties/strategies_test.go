@@ -61,7 +61,7 @@ func TestEveryCommandToleratesALostRequestOrReply(t *testing.T) {
 	if err = errors.Join(err, failure); err != nil || len(requests)+len(replies) < 400 {
 		t.Fatalf("%d cases, %v", len(requests)+len(replies), err)
 	}
-	// The lost reply of a read equals its lost request: the outcome is unknown, and nothing changes.
+	// The lost reply of a read equals its lost request: it changes nothing either way.
 	replies = slices.DeleteFunc(replies, func(trial explore.Trial) bool {
 		point := trial.Plan.Faults[len(trial.Plan.Faults)-1].Point
 		return slices.ContainsFunc(protocol.Steps(), func(step protocol.Step) bool { return string(step.Point) == point && !step.Write })

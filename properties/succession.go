@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -160,12 +159,13 @@ func (s *State) expiredInTakeover(attempt *Attempt) bool {
 }
 
 // awaitedBySuccessor reports whether a takeover must wait for a handler of the subscription: it
-// started no later than the pause allows. Deleting the subscription loses the pause.
-func (s *State) awaitedBySuccessor(subscription *Subscription, started time.Duration) bool {
+// started within its own replica's poll interval of the pause. Deleting the subscription loses the
+// pause.
+func (s *State) awaitedBySuccessor(subscription *Subscription, h *Handler) bool {
 	if subscription.gone || subscription.recreated.step != 0 {
 		return false
 	}
 	return !subscription.paused || !slices.ContainsFunc(s.Engines, func(e *Engine) bool {
-		return e.Group == subscription.Group && s.latest(started) > subscription.pauseChanged+e.PollInterval
+		return e.Group == subscription.Group && e.Process == h.Process && s.latest(h.Started) > subscription.pauseChanged+e.PollInterval
 	})
 }

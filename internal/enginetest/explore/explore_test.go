@@ -76,7 +76,7 @@ func TestCrashPairCountsMatchTheJournals(t *testing.T) {
 }
 
 func TestEveryStrategyFindsAPlantedBugAndShrinksIt(t *testing.T) {
-	priorities, guided := sweep.Random(1, 2000), sweep.Random(1, 500)
+	priorities, guided := sweep.Random(4, 2000), sweep.Random(1, 500)
 	priorities.Depth, guided.Guided = 3, true
 	for name, c := range map[string]struct {
 		strategy explore.Strategy

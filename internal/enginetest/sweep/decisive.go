@@ -395,6 +395,12 @@ var decisiveRuns = []decisiveRun{
 			{Name: "b", Events: 6, Pause: time.Second, Options: options{Unordered: true}},
 		}},
 	},
+	{
+		why: "such a replica is notified of new events before it has seen the pause",
+		workload: scenarios.Workload{
+			Replicas: 2, SecondPoll: time.Minute, ReplaceAt: time.Second, Topics: topics{{Events: 8, Pause: 4 * time.Second}},
+		},
+	},
 	{why: "many failures with a TTL wait for longer than it", workload: failuresWithTTL(20, 40*time.Minute, false)},
 	{
 		why: "the removal of a failure's TTL arrives after its retry", workload: failuresWithTTL(1, 70*time.Second, false),

@@ -27,7 +27,7 @@ var deterministic = []string{
 	"engine/idempotency/enginepg", "engine/idempotency/lease", "engine/idempotency/once",
 	"engine/idempotency/durable/pgconsumer",
 	"faults", "sim", "internal/enginetest/port", "internal/enginetest/journal", "internal/backend/mongo/mongosim/...", "internal/enginetest/redissim/...", "internal/enginetest/pgsim",
-	"scenarios", "internal/enginetest/calls", "properties", "internal/enginetest/mutants", "internal/core/world", "internal/core/journal",
+	"scenarios", "internal/enginetest/calls", "properties", "properties/guards", "internal/enginetest/mutants", "internal/core/world", "internal/core/journal",
 	"internal/protocol/...", "internal/core/runtime/digest", "internal/core/runtime/panicked",
 }
 
@@ -80,8 +80,8 @@ var exceptions = map[string]string{
 
 	"internal/enginetest/journal Collections: map range":            "the names are sorted before they are returned",
 	"internal/backend/mongo/mongosim/internal/expr init: map range": "updates each entry independently",
-	"properties stopReleasing: map range":                           "the same",
-	"properties endEnclosingClaims: map range":                      "the same",
+	"properties/guards stopReleasing: map range":                    "the same",
+	"properties/guards endEnclosingClaims: map range":               "the same",
 	"engine/internal/payload foundIn: map range":                    "counts",
 	"scenarios withoutZeros: map range":                             "fills another map, whose encoding is sorted",
 }

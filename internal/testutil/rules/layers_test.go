@@ -16,7 +16,7 @@ import (
 // layers lists the top-level folders, highest first. A package imports its own layer or lower ones.
 var layers = [][]string{
 	{"cmd", "examples", "tests", module},
-	{"internal/testutil"},
+	{"internal/testutil", "internal/enginetest/searchtest"},
 	{"internal/chaos"},
 	{"simtest", "mongotest"},
 	{"reports"},

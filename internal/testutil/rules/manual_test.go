@@ -83,7 +83,7 @@ func TestThePageOnCompatibilityNamesExistingTests(t *testing.T) {
 		t.Fatal(err)
 	}
 	var existing []string
-	for _, packages := range []string{"engine/...", "properties"} {
+	for _, packages := range []string{"engine/...", "properties/..."} {
 		source, err := testSource(repository, packages)
 		if err != nil {
 			t.Fatal(err)
@@ -96,7 +96,7 @@ func TestThePageOnCompatibilityNamesExistingTests(t *testing.T) {
 	}
 	for _, name := range named {
 		if !slices.Contains(existing, name) {
-			t.Errorf("%s names %s: want a plain test of that name in engine/... or properties, got none", page, name)
+			t.Errorf("%s names %s: want a plain test of that name in engine/... or properties/..., got none", page, name)
 		}
 	}
 }

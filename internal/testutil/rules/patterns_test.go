@@ -64,6 +64,9 @@ func TestDeadPatternsAreReported(t *testing.T) {
 
 const twinsPackage = "internal/testutil/twins"
 
+// sharedByTests are the files that name subtests or declare flags for the tests that import them.
+var sharedByTests = []string{twinsPackage + "/twins.go", "tests/internal/spellings/run.go", "internal/enginetest/searchtest/searchtest.go"}
+
 func isScript(file string) bool {
 	return strings.HasPrefix(file, ".ci/") || strings.HasPrefix(file, ".github/")
 }
@@ -108,15 +111,11 @@ func (c testCommand) problems(repository fs.FS) (problems []string) {
 		}
 		source += text
 	}
-	if strings.Contains(source, "/"+twinsPackage+`"`) {
-		// That package names the subtests.
-		text, _ := fs.ReadFile(repository, twinsPackage+"/twins.go")
-		source += string(text)
-	}
-	if strings.Contains(source, `/tests/internal/spellings"`) {
-		// That package declares the flags.
-		text, _ := fs.ReadFile(repository, "tests/internal/spellings/run.go")
-		source += string(text)
+	for _, file := range sharedByTests {
+		if strings.Contains(source, "/"+path.Dir(file)+`"`) {
+			text, _ := fs.ReadFile(repository, file)
+			source += string(text)
+		}
 	}
 	flags := append(captures(ownFlag, source), commonFlags...)
 	if strings.Contains(source, `/internal/testutil/golden"`) {
