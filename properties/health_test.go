@@ -40,6 +40,10 @@ func TestHealth(t *testing.T) {
 		case "snoozes":
 			topic.Do.SnoozeUntil = time.Hour
 		}
+		// The oldest deliveries of the topic are then all in one key, which moves.
+		if topic.Options.OrderByKey && rapid.Bool().Draw(t, "beside a long key") {
+			topic.Crowd, w.PublishAt = scenarios.Crowd{Flowing: 200, Keys: 1, Takes: 1300 * time.Millisecond}, time.Second
+		}
 		return c
 	})
 }

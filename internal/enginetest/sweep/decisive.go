@@ -401,6 +401,36 @@ var decisiveRuns = []decisiveRun{
 			Replicas: 2, SecondPoll: time.Minute, ReplaceAt: time.Second, Topics: topics{{Events: 8, Pause: 4 * time.Second}},
 		},
 	},
+	{
+		why: "a batch becomes visible after the cursor has passed it, and its reply is lost, so it is sent again",
+		workload: scenarios.Workload{
+			Publishers: 2, PublishAt: time.Second, HistoryRetention: 2 * time.Second, ClientTimeout: scenarios.NoDeadlines,
+			Topics: topics{{Events: 2, Together: 2}},
+		},
+		faults: []string{
+			"drop-notifications process=any count=all",
+			"visibility-gap process=publisher point=event.publish position=before span=29s",
+			"lose-reply process=publisher point=event.publish position=unanswered",
+		},
+	},
+	{
+		why: "a page of a backlog has the first stamp of an event, and a later page has its new one",
+		workload: scenarios.Workload{
+			Publishers: 2, DiscoveryBatch: 2, JoinAt: 30 * time.Second, ClientTimeout: scenarios.NoDeadlines,
+			Topics: topics{{Events: 6, Pause: time.Second}},
+		},
+		faults: []string{"visibility-gap process=publisher point=event.publish position=before occurrence=2 span=8s"},
+	},
+	{
+		why: "a group without a replica is taken over, while an operator's retry lacks its attempt",
+		workload: scenarios.Workload{
+			ReviewAt: 10 * time.Second, ReplaceAt: 15 * time.Second, Topics: topics{{Do: scenarios.Work{FailFirst: 1, Permanent: true}}},
+		},
+		faults: []string{
+			"crash process=worker-1 point=delivery.fail position=after span=2m",
+			"crash process=operator point=operator.retry.attempt position=before span=2m",
+		},
+	},
 	{why: "many failures with a TTL wait for longer than it", workload: failuresWithTTL(20, 40*time.Minute, false)},
 	{
 		why: "the removal of a failure's TTL arrives after its retry", workload: failuresWithTTL(1, 70*time.Second, false),
