@@ -40,10 +40,15 @@ func (c *Covered) Add(j *journal.Journal) {
 	recovery := newBranchFinder(func(name string) { c.Branches[name]++ })
 	properties.Fold(j, func(s *properties.State, event *journal.Event) {
 		recovery.observe(s, event)
-		if event.Kind != journal.FaultStruck {
+		var fault faults.Fault
+		switch event.Kind {
+		case journal.FaultStruck:
+			fault = event.Data.(*journal.Fault).Fault
+		case journal.Withheld: // a notification
+			fault = event.Data.(*journal.Obstacle).Fault
+		default:
 			return
 		}
-		fault := event.Data.(*journal.Fault)
 		c.Places[placeName(fault.Kind, fault.Point, fault.Position)]++
 		c.States[string(fault.Kind)+" while "+protocolState(s)]++
 	})

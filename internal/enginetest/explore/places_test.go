@@ -39,7 +39,7 @@ func TestUnreachedPointsAreReported(t *testing.T) {
 	// One base, of one event and without a guard, cannot recover in every way.
 	for place, want := range map[string]bool{
 		"crash postgres.claim before": true, "crash event.publish before": false, "crash event.publish after": false,
-		"recovery late-event": true, "recovery reap": false,
+		"drop-notifications": false, "recovery late-event": true, "recovery reap": false,
 	} {
 		if got := slices.Contains(unreached, place); got != want {
 			t.Errorf("%s is listed as not reached: %t, want %t", place, got, want)
