@@ -89,7 +89,10 @@ var wider = []setting{
 	values(2, func(l *load, d time.Duration) { l.Workload.Patience = d }, time.Millisecond, lease/2),
 	feature(2, func(l *load) { l.Workload.Deploy = true }),
 	values(15, func(l *load, d time.Duration) { l.Workload.OperateAt = d }, time.Millisecond, time.Second, 9*time.Second),
-	{{12, nil}, {1, replaceAt(600 * time.Millisecond)}, {1, replaceAt(20 * time.Second)}, {1, crowd}, {1, remind}},
+	{
+		{9, nil}, {1, replaceAt(600 * time.Millisecond)}, {1, replaceAt(20 * time.Second)}, {1, crowd}, {1, remind},
+		{1, flow(0)}, {1, flow(2 * time.Millisecond)}, {1, flow(20 * time.Millisecond)}, {1, outlast},
+	},
 	{ // how a takeover goes on
 		{2, nil},
 		{2, func(l *load) { l.Workload.ReplaceTwice = true }},
@@ -146,6 +149,25 @@ func remind(l *load) {
 	waiting := reminders
 	waiting.Events, waiting.Together, waiting.Delay = 48, 48, 40*time.Second
 	w.Topics = topics{waiting, failing}
+}
+
+// flow is a backlog that nothing holds up, so that it fills several batches and hand-offs.
+func flow(work time.Duration) func(*load) {
+	return func(l *load) {
+		backlog(l)
+		l.Workload.Workers, l.Workload.Latest = 3, false
+		topic := l.topic()
+		topic.Events, topic.Delay, topic.Options.MaxConcurrency = 2*topic.Together, 0, 0
+		topic.Do = scenarios.Work{Time: work}
+	}
+}
+
+// outlast is a batch that needs heartbeats, so that one lease can be lost while others are renewed.
+func outlast(l *load) {
+	flow(0)(l)
+	topic := l.topic()
+	topic.Events, topic.OrderingKeys, topic.Options = topic.Together, 0, options{Unordered: true, MaxRetries: 1}
+	topic.Do = scenarios.Work{Time: l.lease() * 3 / 2, Stubborn: true}
 }
 
 // fit removes the settings that have no effect in the load, and those that lose events by design
