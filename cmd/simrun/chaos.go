@@ -12,7 +12,9 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/chaos"
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/builtin"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
+	"github.com/fencepost-sim/fencepost/internal/chaos/storm"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
@@ -51,7 +53,7 @@ Values of --mongodb:
 }
 
 func (s *chaosOptions) define(f flagSet) {
-	s.Plan = player.Plan{Workers: 4, Duration: 30 * time.Second, Seed: 1}
+	s.Plan = storm.Plan{Workers: 4, Duration: 30 * time.Second, Seed: 1}
 	s.MongoDB, s.Save, s.variant = "model", "found", scenarios.DefaultVariant.String()
 	f.text(&s.scenario, "scenario", "NAME", "inject this scenario's fault, not random ones", scenarioNames()...)
 	f.text(&s.variant, "variant", "V", "the scenario's configuration")
@@ -82,7 +84,7 @@ func defineService(f flagSet, s *chaos.Config) {
 	})
 	f.custom("publish", "TOPIC=JSON", "", "event to publish as load; repeatable", func(text string) error {
 		topic, data, _ := strings.Cut(text, "=")
-		s.Service.Events = append(s.Service.Events, player.Event{Topic: topic, Data: data})
+		s.Service.Events = append(s.Service.Events, builtin.Event{Topic: topic, Data: data})
 		var document bson.D
 		if err := bson.UnmarshalExtJSON([]byte(data), false, &document); err != nil || strings.TrimSpace(topic) == "" {
 			return errors.New(`must be a topic and a JSON object, such as order.created={"number": 1}`)
@@ -144,9 +146,9 @@ func (s *chaosOptions) check(cmd *cobra.Command, _ []string) (err error) {
 		return err
 	}
 	if given("worker") {
-		_, err = player.Row(s.Scenario.Name)
+		err = rows.CheckScenario(s.Scenario.Name)
 	} else {
-		err = player.Fits(s.Scenario, s.Variant)
+		err = storm.Fits(s.Scenario, s.Variant)
 	}
 	if err != nil {
 		return fmt.Errorf("--scenario: %w", err)
@@ -204,7 +206,7 @@ func work(_ *cobra.Command, args []string) error {
 		}
 		bug = campaign.BugOf(mutant)
 	}
-	return player.Work(func(inner store.Store) store.Store {
+	return builtin.Work(func(inner store.Store) store.Store {
 		if bug.Decorate == nil {
 			return inner
 		}

@@ -106,6 +106,25 @@ func TestAMockMayBeAMapping(t *testing.T) {
 	}
 }
 
+func TestADescriptionIsAMappingOfLists(t *testing.T) {
+	var got []string
+	commands := gateCommands
+	commands.Table = func(line []string) (*chaos.Table, error) {
+		got = line
+		return gateCommands.Table(line)
+	}
+	const table = "table:\n  worker: w\n  publisher: p\n  describe:\n"
+	_, err := gate.Read(writeGateFile(t, table+"    locks: []\n    end: [\"update jobs (a, b)\", delete jobs]\n    lease: 5m0s\n"), commands)
+	for _, want := range []string{"locks=", "end=update jobs (a, b)", "end=delete jobs", "lease=5m0s"} {
+		if err != nil || !slices.Contains(got, want) {
+			t.Errorf("want %q, got %q, %v", want, got, err)
+		}
+	}
+	if _, err := gate.Read(writeGateFile(t, table+"    leese: 5m\n"), commands); err == nil || !strings.Contains(err.Error(), "bookkeeping and lease") {
+		t.Errorf("a misspelt key: %v", err)
+	}
+}
+
 func TestTheHelpOfTheGateListsEveryKey(t *testing.T) {
 	_, help, _ := simrun("help", "gate")
 	help = strings.Join(strings.Fields(help), " ")

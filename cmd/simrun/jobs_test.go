@@ -50,6 +50,21 @@ func (s testService) workOnJobs(ctx context.Context, db *mongo.Database) error {
 	var workers sync.WaitGroup
 	polling, stop := context.WithCancel(ctx)
 	defer stop()
+	if strings.HasPrefix(s.flaw, "consumer") {
+		return s.consumeJobs(ctx, db)
+	}
+	if s.flaw == "recurring" {
+		workers.Go(func() {
+			for hours := time.Tick(time.Hour); ; {
+				select {
+				case <-ctx.Done():
+					return
+				case <-hours:
+					_, _ = db.Collection("reports").InsertOne(ctx, bson.M{"kind": "hourly"})
+				}
+			}
+		})
+	}
 	if s.watches {
 		stream, err := db.Collection("jobs").Watch(ctx, mongo.Pipeline{{{Key: "$match", Value: bson.M{"operationType": "insert"}}}})
 		if err != nil {
@@ -66,7 +81,7 @@ func (s testService) workOnJobs(ctx context.Context, db *mongo.Database) error {
 		})
 	}
 	for i := range 4 {
-		if i > 0 && (s.flaw == "relay" || s.flaw == "ends-batch") {
+		if i > 0 && (s.flaw == "relay" || s.flaw == "ends-batch" || strings.HasPrefix(s.flaw, "lock")) {
 			break
 		}
 		workers.Go(func() {
@@ -165,6 +180,8 @@ func (s testService) runJob(db *mongo.Database) error {
 	switch s.flaw {
 	case "relay", "ends-batch":
 		return s.runBatch(ctx, db)
+	case "lock", "lock-unfenced":
+		return s.runLocked(ctx, db)
 	case "stops-polling": // a poll need not be a find
 		if err := jobs.Distinct(ctx, "topic", bson.M{}).Err(); err != nil {
 			return fmt.Errorf("%w: %w", errPoll, err)
@@ -199,7 +216,73 @@ func (s testService) runJob(db *mongo.Database) error {
 	return err
 }
 
+// runLocked keeps a job's lock in a collection of its own. With the flaw "lock-unfenced" it deletes
+// that lock whoever has it.
+func (s testService) runLocked(ctx context.Context, db *mongo.Database) error {
+	jobs, locks := db.Collection("jobs"), db.Collection("locks")
+	var job testJob
+	if err := jobs.FindOne(ctx, bson.M{"status": "open"}).Decode(&job); err != nil {
+		return err
+	}
+	held := bson.M{"_id": job.ID, "holder": bson.NewObjectID()}
+	lease := bson.M{"$set": bson.M{"holder": held["holder"], "until": time.Now().Add(cmp.Or(s.lease, jobLease))}}
+	expired := bson.M{"_id": job.ID, "until": bson.M{"$lt": time.Now()}}
+	if _, err := locks.UpdateOne(ctx, expired, lease, options.UpdateOne().SetUpsert(true)); err != nil {
+		return err
+	}
+	err := jobs.FindOne(ctx, bson.M{"_id": job.ID, "status": "open"}).Err() // another worker may have ended it
+	if err == nil {
+		err = s.handleJob(ctx, db, job)
+	}
+	if err == nil {
+		_, err = jobs.UpdateByID(ctx, job.ID, bson.M{"$set": bson.M{"status": "done"}})
+	}
+	if s.flaw == "lock-unfenced" {
+		delete(held, "holder")
+	}
+	_, unlockErr := locks.DeleteOne(ctx, held)
+	return errors.Join(err, unlockErr)
+}
+
+// consumeJobs only follows a change stream, and stores its position after each job. With the flaw
+// "consumer-forgets" it never resumes there.
+func (s testService) consumeJobs(ctx context.Context, db *mongo.Database) error {
+	positions, settings := db.Collection("positions"), options.ChangeStream()
+	var stored struct{ Token bson.Raw }
+	if positions.FindOne(ctx, bson.M{}).Decode(&stored) == nil && s.flaw != "consumer-forgets" {
+		settings.SetResumeAfter(stored.Token)
+	}
+	stream, err := db.Collection("jobs").Watch(ctx, mongo.Pipeline{}, settings)
+	if err != nil {
+		return err
+	}
+	for {
+		position := bson.M{"$set": bson.M{"token": stream.ResumeToken()}}
+		if _, err := positions.UpdateByID(ctx, "jobs", position, options.UpdateOne().SetUpsert(true)); err != nil {
+			return err
+		}
+		var change struct{ FullDocument testJob }
+		for !stream.TryNext(ctx) { // Next would end at the client's timeout
+			if stream.Err() != nil || ctx.Err() != nil {
+				return nil
+			}
+		}
+		if err := stream.Decode(&change); err != nil {
+			return err
+		}
+		if err := s.handleJob(ctx, db, change.FullDocument); err != nil {
+			return err
+		}
+	}
+}
+
+// handledJobs has the IDs that a worker with the shape "remembers" skips.
+var handledJobs sync.Map
+
 func (s testService) handleJob(ctx context.Context, db *mongo.Database, job testJob) error {
+	if _, ok := handledJobs.LoadOrStore(job.ID, true); ok && s.flaw == "remembers" {
+		return nil
+	}
 	err := s.post(ctx, engine.Event[bson.M]{ID: job.ID, Topic: job.Topic})
 	if err == nil && s.flaw == "credits" { // it reads the account as often as a poll would
 		accounts := db.Collection("accounts")

@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/dumps"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/builtin"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
@@ -75,7 +75,7 @@ func (o *serveOptions) run(cmd *cobra.Command, _ []string) error {
 	ctx, stop := untilStopped(cmd.Context())
 	defer stop()
 	if o.child {
-		player.EndWithParent()
+		builtin.EndWithParent()
 	}
 	out, stderr := cmd.OutOrStdout(), cmd.ErrOrStderr()
 	server := wire.NewServer(wire.Options{

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strings"
 
@@ -65,11 +63,8 @@ func (o *tableOptions) define(f flagSet) {
 		o.real.Service.Publisher = command
 		return notBlank(command, "a shell command that publishes to your queue")
 	})
-	f.custom("queue", "NAME", "", "collection of your queue that it does not poll, such as a log; repeatable", func(pattern string) error {
-		o.real.Service.Queue = append(o.real.Service.Queue, pattern)
-		_, err := path.Match(pattern, "")
-		return cmp.Or(err, notBlank(pattern, "the name of a collection, in which * matches anything"))
-	})
+	f.custom("queue", "NAME", "", "collection of your queue that it does not poll, such as a log; repeatable", o.real.Service.Queue.AddCollection)
+	f.custom("describe", "KEY=VALUE", "", "correct a line of the queue's description; repeatable", o.real.Service.Queue.Add)
 	f.number(&o.real.Parallel, "parallel", 1, 100, "runs at once, each in its own database (default: as the machine allows)")
 	f.number(&o.real.Plan.Workers, "workers", 1, 100, "number of processes of your service")
 	f.toggle(&o.real.SingleFaults, "single-faults", "also inject each fault at each command of your service")
@@ -84,7 +79,7 @@ func (o *tableOptions) check(cmd *cobra.Command, _ []string) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, flag := range append([]string{"publisher", "queue", "database", "workers", "single-faults", "parallel", "real-time"}, serviceFlags...) {
+	for _, flag := range append([]string{"publisher", "queue", "describe", "database", "workers", "single-faults", "parallel", "real-time"}, serviceFlags...) {
 		if given(flag) && !given("worker") {
 			return fmt.Errorf("--%s goes with --worker, which names your service", flag)
 		}

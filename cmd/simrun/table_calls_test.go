@@ -18,7 +18,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
 	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
@@ -202,7 +202,7 @@ func usersServer(t *testing.T) (uri string, wantUnchanged func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	uri, stop, err := player.Serve(nil, self, "model", "--listen", "127.0.0.1:0", "--members", "3")
+	uri, stop, err := rig.Serve(nil, self, "model", "--listen", "127.0.0.1:0", "--members", "3")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -236,7 +236,7 @@ func TestAPublisherThatIgnoresItsConnectionStringChangesNothing(t *testing.T) {
 	uri, wantUnchanged := usersServer(t)
 	worker := service(t, "-jobs", "-silent", "-write", "upsert")
 	out := wantTable(t, exitViolated, worker, "--only", "crash-before-handler",
-		"--publisher", player.URIVariable+"='"+strings.Replace(uri, "/?", "/shop?", 1)+"' "+worker+" -publish")
+		"--publisher", rig.URIVariable+"='"+strings.Replace(uri, "/?", "/shop?", 1)+"' "+worker+" -publish")
 	wantParts(t, out, "publisher connects to the MongoDB at", "--uri-env", "INCONCLUSIVE")
 	wantUnchanged()
 }

@@ -61,7 +61,8 @@ func TestTheDataTellsThreeHandlersApartOnAForeignQueue(t *testing.T) {
 			t.Parallel()
 			run, _, _ := strings.Cut(c.want, ",")
 			out := wantJobsTable(t, c.exit, []string{"-silent", "-write", c.write}, "--only", run)
-			wantParts(t, out, c.want, "Compared with runs without faults: jobs, ledger.", "record of attempts: jobs.attempt.")
+			wantParts(t, out, c.want, "Compared with runs without faults: jobs, ledger.", "record of attempts: jobs.attempt.",
+				`claim: ["findAndModify jobs (attempt, due)"]`)
 			wantNone(t, out, c.not)
 		})
 	}
@@ -84,6 +85,32 @@ func TestWorkersOfOtherShapesGetTheirVerdict(t *testing.T) {
 			wantNone(t, out, c.not)
 		})
 	}
+}
+
+func TestAConsumerOfAChangeStreamMustResumeWhereItWas(t *testing.T) {
+	t.Parallel()
+	for i, c := range []struct {
+		flaw, want string
+		exit       int
+	}{{"consumer", "with one event: ok", exitHolds}, {"consumer-forgets", "FAIL  lost in ledger", exitViolated}} {
+		t.Run(c.flaw, func(t *testing.T) {
+			long.MostCases(t, i)
+			t.Parallel()
+			flags := []string{"-silent", "-write", "upsert", "-flaw", c.flaw}
+			wantParts(t, wantJobsTable(t, c.exit, flags, "--workers", "1", "--only", "crash before update ledger"), c.want)
+		})
+	}
+}
+
+func TestNeitherAWorkersMemoryNorARecurringJobIsTakenForHarm(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	flags := []string{"-silent", "-write", "upsert", "-flaw"}
+	only := []string{"--only", "crash-after-side-effect", "--parallel", "1"}
+	wantJobsTable(t, exitHolds, append(flags, "remembers"), only...)
+	out := wantJobsTable(t, exitViolated, append(flags, "recurring", "-lease", "20m"), only...)
+	wantParts(t, out, "INCONCLUSIVE", "as it does for a recurring job: reports")
+	wantNone(t, out, "FAIL")
 }
 
 func TestADoubledLineFailsOnMongoDB(t *testing.T) {

@@ -46,6 +46,21 @@ func TestEachGuaranteeFindsItsFaultyQueue(t *testing.T) {
 	}
 }
 
+func TestFencingCoversALockThatIsKeptApartFromItsJob(t *testing.T) {
+	t.Parallel()
+	for i, c := range []struct {
+		flaw, want string
+		exit       int
+	}{{"lock-unfenced", `has changed the job with "delete locks"`, exitViolated}, {"lock", "Fencing: holds.", exitHolds}} {
+		t.Run(c.flaw, func(t *testing.T) {
+			long.MostCases(t, i)
+			t.Parallel()
+			flags := append([]string{"-flaw", c.flaw, "-lease", "1m"}, keyedCharge...)
+			wantParts(t, wantJobsTable(t, c.exit, flags, "--only", "heartbeat-stall", "--parallel", "1"), c.want, `locks: ["locks"]`)
+		})
+	}
+}
+
 func TestAFaultyQueueBreaksOnlyItsOwnGuarantee(t *testing.T) {
 	long.Only(t)
 	t.Parallel()

@@ -29,7 +29,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
 )
 
 const serviceArgument = "uncommented-service"
@@ -99,7 +100,7 @@ func runTestService(args []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	uri, err := connstring.ParseAndValidate(os.Getenv(player.URIVariable))
+	uri, err := connstring.ParseAndValidate(os.Getenv(rig.URIVariable))
 	if err != nil {
 		return err
 	}
@@ -257,7 +258,7 @@ func (s testService) post(ctx context.Context, event engine.Event[bson.M]) error
 	if s.body != "" {
 		body = []byte(s.body)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, os.Getenv(player.HandlerVariable), bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, os.Getenv(history.HandlerVariable), bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/reports"
 )
@@ -22,14 +23,14 @@ the handler, and "side effects" how often its first call or write has had an eff
 const collectionsKey = `The column of a collection or a call says whether it is as without a fault. "*" marks a known failure.`
 
 // guaranteeColumns names the checks that have a column of their own, each with its invariant.
-var guaranteeColumns = []struct{ id, name string }{{"I2", convergence}, {"I3", fencing}, {"I6", nextAttempt}}
+var guaranteeColumns = []struct{ id, name string }{{"I2", check.Convergence}, {"I3", check.Fencing}, {"I6", check.NextAttempt}}
 
 // asRun returns the report of a row in the form of a single fault.
 func (r *Report) asRun() *singleRun {
 	run := &singleRun{accepted: r.accepted, unreached: r.Result.Skipped}
-	for _, check := range r.Result.Checks {
-		if isViolated(check) {
-			run.failed = append(run.failed, check)
+	for _, c := range r.Result.Checks {
+		if check.IsViolated(c) {
+			run.failed = append(run.failed, c)
 		}
 	}
 	return run
@@ -61,13 +62,13 @@ func (r *Report) cells(collections []string) []crashtable.Cell {
 		recovery.Text = r.recoveryText()
 	}
 	if r.round != nil && !r.sawHandlers && len(r.life.Starts) > 0 {
-		effects.Text = fmt.Sprint(countEffects(r.round.Trace, r.life))
+		effects.Text = fmt.Sprint(check.CountEffects(r.round.Trace, r.life))
 		if r.isForeign {
 			attempts.Text = r.attemptsText()
 		}
 	}
-	isCompared := slices.ContainsFunc(slices.Concat(r.Result.Checks, r.accepted), func(c reports.Check) bool { return c.Statement == dataStatement })
-	isCompared = isCompared && (r.round == nil || firstRefusal(r.round.Trace) < 0)
+	isCompared := slices.ContainsFunc(slices.Concat(r.Result.Checks, r.accepted), func(c reports.Check) bool { return c.Statement == check.DataStatement })
+	isCompared = isCompared && (r.round == nil || r.round.Trace.FirstRefusal() < 0)
 	row := []crashtable.Cell{recovery, attempts, effects}
 	for _, collection := range collections {
 		cell := harmCell(collection, collections, []singleRun{*r.asRun()})
@@ -76,7 +77,7 @@ func (r *Report) cells(collections []string) []crashtable.Cell {
 		}
 		row = append(row, cell)
 	}
-	others := slices.DeleteFunc(slices.Concat(r.Result.Checks, r.accepted), func(c reports.Check) bool { return c.Statement == dataStatement })
+	others := slices.DeleteFunc(slices.Concat(r.Result.Checks, r.accepted), func(c reports.Check) bool { return c.Statement == check.DataStatement })
 	for _, column := range guaranteeColumns {
 		isOwn := func(c reports.Check) bool { return keyOf(&c) == column.id || keyOf(&c) == column.name }
 		own := slices.DeleteFunc(slices.Clone(others), func(c reports.Check) bool { return !isOwn(c) })
@@ -103,33 +104,24 @@ func (r *Report) recoveryText() string {
 // attemptsText also says whether the queue has stopped a job that never succeeds.
 func (r *Report) attemptsText() string {
 	switch {
-	case r.window != player.CrashEveryTime && r.window != player.ErrorEveryTime:
+	case r.window != rows.CrashEveryTime && r.window != rows.ErrorEveryTime:
 		return fmt.Sprint(r.attempts())
-	case hasNoLimit(r.round.Trace, r.life):
+	case check.HasNoLimit(r.round.Trace, r.life):
 		return fmt.Sprint(r.attempts(), ", no limit seen")
 	}
 	return fmt.Sprint(r.attempts(), ", then none")
 }
 
-func countEffects(trace player.Trace, life *player.Life) (count int) {
-	for _, step := range trace {
-		if step.Changes && slices.Contains(life.Starts, step.Name) {
-			count++
-		}
-	}
-	return count
-}
-
 // verdictCell joins some checks. None of them is "ok" in a run that was skipped.
 func (r *Report) verdictCell(column string, checks []reports.Check) crashtable.Cell {
 	cell := crashtable.Cell{Fault: column, Text: "-"}
-	for _, check := range checks {
+	for _, c := range checks {
 		switch {
-		case slices.ContainsFunc(r.accepted, func(known reports.Check) bool { return known.Title() == check.Title() }):
+		case slices.ContainsFunc(r.accepted, func(known reports.Check) bool { return known.Title() == c.Title() }):
 			cell.Text = "violated*" // the known failures come last
-		case len(check.Violations) > 0:
-			return crashtable.Cell{Fault: column, Text: "VIOLATED", Invariant: check.Title(), What: check.Violations[0].What}
-		case r.Result.Skipped == "" && (check.Exercise == nil || !check.Exercise.Vacuous()):
+		case len(c.Violations) > 0:
+			return crashtable.Cell{Fault: column, Text: "VIOLATED", Invariant: c.Title(), What: c.Violations[0].What}
+		case r.Result.Skipped == "" && (c.Exercise == nil || !c.Exercise.Vacuous()):
 			cell.Text = "ok"
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/properties"
@@ -70,7 +70,7 @@ func (c *closingChecker) observe(s *properties.State, event *journal.Event) {
 func (c *closingChecker) noteFault(event *journal.Event, fault *journal.Fault) {
 	process := event.Process
 	switch fault.Kind {
-	case player.Restart:
+	case history.Restart:
 		return
 	case faults.Failover:
 		process = everyProcess

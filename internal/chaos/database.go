@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/backend/container"
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
 	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
@@ -33,7 +33,7 @@ func CheckMongoDB(spec string) error {
 // database is the MongoDB of a run.
 type database struct {
 	uri, description string
-	primary          player.Primary // nil unless it can be killed and paused
+	primary          rig.Primary // nil unless it can be killed and paused
 	close            func() error
 }
 
@@ -49,7 +49,7 @@ func describeDatabase(spec string) string {
 	return "your MongoDB"
 }
 
-// serverOnClock returns a player.Options.Server. Each bench skips time at its own pace, so each
+// serverOnClock returns a rig.Options.Server. Each bench skips time at its own pace, so each
 // needs a server of its own.
 func serverOnClock(spec, simrun string) func(context.Context, *clock.Clock) (string, func() error, error) {
 	return func(ctx context.Context, c *clock.Clock) (string, func() error, error) {
@@ -63,7 +63,7 @@ func openDatabase(ctx context.Context, spec, simrun string, launch localmongo.La
 	d = database{uri: spec, description: describeDatabase(spec), close: func() error { return nil }}
 	switch kind, argument, _ := strings.Cut(spec, "="); kind {
 	case "model":
-		d.uri, d.close, err = player.Serve(launch, simrun, "model", "--listen", "127.0.0.1:0", "--members", "3")
+		d.uri, d.close, err = rig.Serve(launch, simrun, "model", "--listen", "127.0.0.1:0", "--members", "3")
 	case "container":
 		d.uri, d.close, err = container.Start(ctx, cmp.Or(argument, container.Image))
 	case "local":
@@ -94,7 +94,7 @@ func openLocal(ctx context.Context, spec string, launch localmongo.Launcher) (da
 	return d, nil
 }
 
-// localPrimary implements player.Primary.
+// localPrimary implements rig.Primary.
 type localPrimary struct{ set *localmongo.Set }
 
 func (p localPrimary) Kill(ctx context.Context, span time.Duration) error {

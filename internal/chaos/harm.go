@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
@@ -21,10 +22,10 @@ import (
 
 // harms says what a failed check means for the service, by the check's key or its harm to the data.
 var harms = map[string]string{
-	lost:    "a write is lost",
-	doubled: "a write is doubled",
-	undone:  "work is left undone",
-	changed: "the data differs",
+	check.Lost:    "a write is lost",
+	check.Doubled: "a write is doubled",
+	check.Undone:  "work is left undone",
+	check.Changed: "the data differs",
 
 	"I1":  "an event is never handled",
 	"I2":  "an event is queued twice",
@@ -40,10 +41,10 @@ var harms = map[string]string{
 	"I15": "the replies about a lease contradict each other, so an attempt may run twice",
 	"I16": "an event waits for a lease that was not released",
 
-	convergence:  "the queue leaves work undone",
-	fencing:      "the queue accepts a late write, which can overwrite a newer attempt",
-	nextAttempt:  "the queue's retry is missing or doubled",
-	attemptLimit: "the queue ignores its limit of attempts after a crash",
+	check.Convergence:  "the queue leaves work undone",
+	check.Fencing:      "the queue accepts a late write, which can overwrite a newer attempt",
+	check.NextAttempt:  "the queue's retry is missing or doubled",
+	check.AttemptLimit: "the queue ignores its limit of attempts after a crash",
 
 	"closing":              "a deployment repeats or delays an event",
 	"fairness":             "a failing topic keeps a healthy one waiting",
@@ -58,10 +59,10 @@ func explain(result *reports.Result, round *player.Round, window string) {
 	}
 	outcomes := scenarios.Outcomes(round.Journal)
 	for i := range result.Checks {
-		check := &result.Checks[i]
-		key, subject, ofData := splitHarm(check)
+		c := &result.Checks[i]
+		key, subject, ofData := check.SplitHarm(c)
 		if !ofData {
-			key = keyOf(check)
+			key = keyOf(c)
 		}
 		harm := harms[key]
 		if ofData && state.HostOf(subject) != "" {
@@ -70,8 +71,8 @@ func explain(result *reports.Result, round *player.Round, window string) {
 		if !ofData && slices.ContainsFunc(outcomes, func(o scenarios.Outcome) bool { return o.Effects > 1 }) {
 			harm += ", and an effect has happened twice"
 		}
-		for k := range check.Violations {
-			v := &check.Violations[k]
+		for k := range c.Violations {
+			v := &c.Violations[k]
 			var where []string
 			if topics := topicsOf(v, round.Journal, outcomes); len(topics) > 0 {
 				where = append(where, "topic "+strings.Join(topics, " or "))
@@ -89,11 +90,11 @@ func explain(result *reports.Result, round *player.Round, window string) {
 			if ofData {
 				v.Harm += ": " + subject
 			}
-			v.Fix = fixOf(key, subject, round)
+			v.Fix = check.FixOf(key, subject, &round.Run, round.Foreign)
 			if v.Fix != "" {
 				v.Story += "\nfix: " + v.Fix
 			}
-			v.Story = strings.TrimSpace(redact.Known(v.Story)+"\n"+acceptance(lineOf(check, window))) + "\n"
+			v.Story = strings.TrimSpace(redact.Known(v.Story)+"\n"+acceptance(lineOf(c, window))) + "\n"
 		}
 	}
 }
@@ -101,9 +102,9 @@ func explain(result *reports.Result, round *player.Round, window string) {
 // addTimeline adds the trace to the last failure of a round, so that it is told once. An invariant
 // of the protocol has its page instead.
 func addTimeline(result *reports.Result, round *player.Round) {
-	for _, check := range slices.Backward(result.Checks) {
-		if isViolated(check) && (check.Statement == dataStatement || statements[keyOf(&check)] != "") {
-			check.Violations[0].Story += slices.Concat(round.Trace, round.Probe).Timeline()
+	for _, c := range slices.Backward(result.Checks) {
+		if check.IsViolated(c) && (c.Statement == check.DataStatement || check.IsGuarantee(keyOf(&c))) {
+			c.Violations[0].Story += slices.Concat(round.Trace, round.Probe).Timeline()
 			return
 		}
 	}

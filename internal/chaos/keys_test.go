@@ -11,14 +11,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
 // called returns the data of a run that makes a call every six minutes, such as `PUT /a {"n": 1}`.
-func called(lines ...string) (data player.Data) {
+func called(lines ...string) (data history.Data) {
 	var ledger outbound.Ledger[bool]
 	for i, line := range lines {
 		words := strings.SplitN(line, " ", 3)
@@ -44,56 +48,8 @@ func wantAll(t *testing.T, text string, parts ...string) {
 	}
 }
 
-func TestADoubledCallSaysWhyItWasNoRepeat(t *testing.T) {
-	const send = `POST /send {"MessageDeduplicationId": "a"}`
-	for _, c := range []struct {
-		first, second string
-		want          []string
-	}{
-		{send, send, []string{"after 6m0s", "for only 5 minutes", "fix: let the receiver drop a repeat"}},
-		{
-			`PUT /order {"paid": true, "at": "2026-01-01T00:00:01Z", "token": "first-secret"}`,
-			`PUT /order {"paid": true, "at": "2026-01-01T00:06:01Z", "token": "other-secret"}`,
-			[]string{"the two differ in at, token", "00:06:01", "fix: send the same body"},
-		},
-	} {
-		plain := called(c.first)
-		round := &player.Round{Journal: &journal.Journal{}, Data: called(c.first, c.second)}
-		harms := newReference([]player.Data{plain, plain, plain}, nil, jobLife).compare(round.Data)
-		result := reports.Result{Failed: 1, Checks: dataChecks(withCauses(harms, round.Data))}
-		explain(&result, round, "")
-		v := result.Checks[0].Violations[0]
-		wantAll(t, v.What+v.Story, c.want...)
-		if strings.Contains(v.What+v.Story, "-secret") {
-			t.Errorf("a secret is shown: %+v", v)
-		}
-	}
-}
-
-func TestWhatFollowsFromARefusedKeyIsNoFinding(t *testing.T) {
-	const charge = "POST pay.example/charges"
-	effect := func(name string) player.Step { return player.Step{Kind: player.Call, Name: name, Changes: true} }
-	round := &player.Round{
-		Foreign: true,
-		Data:    called(`POST /charges {"idempotency_key": "a", "try": 1}`, `POST /charges {"idempotency_key": "a", "try": 2}`),
-		Trace: slices.Concat(player.Trace{effect("mail"), effect(charge)}, traceOf("a fault, b claim"),
-			player.Trace{effect("mail"), {Kind: player.Call, Name: charge, ReusesKey: true}, effect("alert")}),
-	}
-	checks := checksOfRefusal(player.CrashAfterSideEffect, round, jobLife, []harm{
-		{kind: undone, source: "jobs", subject: "jobs.status"},
-		{kind: doubled, source: "jobs", subject: "jobs.errors"},
-		{kind: lost, source: "receipts", subject: "receipts"},
-		{kind: doubled, source: "alert", subject: "alert"},
-		{kind: doubled, source: "mail", subject: "mail"},
-	})
-	if len(checks) != 2 || checks[0].Name != "changed in "+charge || checks[1].Name != "doubled in mail" {
-		t.Fatalf("want the refusal and the mail before it, got %+v", checks)
-	}
-	wantAll(t, checks[0].Violations[0].What, "the two differ in try")
-}
-
 func TestOnlyAKeyThatDifferentJobsShareLimitsAPass(t *testing.T) {
-	charges := func(keys string) player.Data {
+	charges := func(keys string) history.Data {
 		var lines []string
 		for _, key := range keys {
 			lines = append(lines, `POST /charges {"idempotency_key": "`+string(key)+`"}`)
@@ -113,7 +69,7 @@ func TestOnlyAKeyThatDifferentJobsShareLimitsAPass(t *testing.T) {
 		{"ax", "axbxcx", true},
 	} {
 		table, result := &Table{}, &TableReport{Reports: []*Report{{}}}
-		table.reportKeys(&service{plain: &player.Round{Data: charges(c.one)}}, &player.Round{Data: charges(c.several)}, result)
+		table.reportKeys(nil, charges(c.one), &player.Round{Run: history.Run{Data: charges(c.several)}}, result)
 		var out strings.Builder
 		if err := result.print(&out); err != nil {
 			t.Fatal(err)
@@ -128,8 +84,8 @@ func TestOnlyAKeyThatDifferentJobsShareLimitsAPass(t *testing.T) {
 }
 
 func TestAGuaranteeSaysWhatOnlyLeavesOut(t *testing.T) {
-	row := &Report{window: player.CrashAfterSideEffect, life: jobLife, round: &player.Round{}}
-	row.Result.Checks = []reports.Check{newCheck(convergence, "")}
+	row := &Report{window: rows.CrashAfterSideEffect, life: &queue.Description{Attempts: 1}, round: &player.Round{}}
+	row.Result.Checks = []reports.Check{check.New(check.Convergence, "")}
 	for i, want := range []string{
 		"Convergence: checked only in part, since --only leaves out crash-before-handler and database-error",
 		"Fencing: not checked, since --only leaves out heartbeat-stall",
@@ -156,10 +112,10 @@ func TestTheFilesAgreeWithTheTerminal(t *testing.T) {
 	wantAll(t, page, `<body class="holds`, "Everything holds")
 	page, _ = write(&Report{}, absent, &Report{Result: reports.Result{Skipped: notCheckedPrefix + "not reached"}})
 	wantAll(t, page, "1 of 2 were not checked")
-	page, _ = write(&Report{}, absent, &Report{knownLines: []string{fencing}})
+	page, _ = write(&Report{}, absent, &Report{knownLines: []string{check.Fencing}})
 	wantAll(t, page, "It holds, apart from its known failures")
 
-	failed := &Report{Result: reports.Result{Failed: 1, Checks: []reports.Check{newCheck(fencing, "a late write")}}}
+	failed := &Report{Result: reports.Result{Failed: 1, Checks: []reports.Check{check.New(check.Fencing, "a late write")}}}
 	explain(&failed.Result, &player.Round{Journal: &journal.Journal{}}, "")
 	page, sarif := write(failed)
 	wantAll(t, page, "<p><b>Fix</b>: a fenced end")

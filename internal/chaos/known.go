@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/reports"
 )
@@ -41,19 +42,19 @@ var checkNames = regexp.MustCompile(
 // Add adds a line. A * in its window matches anything.
 func (k *Known) Add(line string) error {
 	line = strings.Join(strings.Fields(line), " ")
-	check, window, _ := strings.Cut(line, atWindow)
-	if !checkNames.MatchString(check) {
+	c, window, _ := strings.Cut(line, atWindow)
+	if !checkNames.MatchString(c) {
 		return errors.New(`must be the line that a failure prints, such as "doubled in ledger" or "I14 at event.read"`)
 	}
 	pattern := regexp.MustCompile("^" + outcome.Glob(cmp.Or(window, "*")) + "$")
-	k.lines = append(k.lines, &knownLine{text: line, check: check, window: pattern})
+	k.lines = append(k.lines, &knownLine{text: line, check: c, window: pattern})
 	return nil
 }
 
 // accepting returns the first line that accepts a failed check in a window, or "".
-func (k *Known) accepting(check *reports.Check, window string) (text string) {
+func (k *Known) accepting(c *reports.Check, window string) (text string) {
 	for _, line := range k.lines {
-		if isWithin(keyOf(check), line.check) && line.window.MatchString(window) {
+		if check.IsWithin(keyOf(c), line.check) && line.window.MatchString(window) {
 			line.matched = true
 			text = cmp.Or(text, line.text)
 		}
@@ -71,16 +72,16 @@ func (k *Known) unmatched() (texts []string) {
 	return texts
 }
 
-func keyOf(check *reports.Check) string { return cmp.Or(check.ID, check.Name) }
+func keyOf(c *reports.Check) string { return cmp.Or(c.ID, c.Name) }
 
 // lineOf returns the line of a failed check. Harm to the data has no window in it: one handler
 // that is not idempotent fails in many, and with several events, timing decides in which. Nor has a
 // guarantee, which is one fact about the queue.
-func lineOf(check *reports.Check, window string) string {
-	if _, _, ok := splitHarm(check); ok || window == "" || statements[keyOf(check)] != "" {
-		return keyOf(check)
+func lineOf(c *reports.Check, window string) string {
+	if _, _, ok := check.SplitHarm(c); ok || window == "" || check.IsGuarantee(keyOf(c)) {
+		return keyOf(c)
 	}
-	return keyOf(check) + atWindow + window
+	return keyOf(c) + atWindow + window
 }
 
 func (r *Report) addKnownLines(lines []string) {
@@ -102,15 +103,15 @@ func (r *Report) knownNote() string {
 // acceptKnown takes the known failures out of a round's result, and returns them. The report names
 // their lines instead, so that none looks like a check that has passed.
 func (r *Report) acceptKnown(result *reports.Result, window string) (accepted []reports.Check) {
-	result.Checks = slices.DeleteFunc(result.Checks, func(check reports.Check) bool {
-		if len(check.Violations) == 0 || r.known == nil {
+	result.Checks = slices.DeleteFunc(result.Checks, func(c reports.Check) bool {
+		if len(c.Violations) == 0 || r.known == nil {
 			return false
 		}
-		line := r.known.accepting(&check, window)
+		line := r.known.accepting(&c, window)
 		if line == "" {
 			return false
 		}
-		accepted = append(accepted, check)
+		accepted = append(accepted, c)
 		r.addKnownLines([]string{line})
 		return true
 	})

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
 	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
 	"github.com/fencepost-sim/fencepost/reports"
 )
@@ -23,7 +24,7 @@ func (t *TableReport) print(out io.Writer) error {
 		fmt.Fprintf(out, "%s\n\n", &table)
 	}
 	t.printProblems(out)
-	all := &Report{ofService: t.Reports[0].ofService, provisos: t.provisos, doubt: t.doubt}
+	all := &Report{ofService: t.Reports[0].ofService, provisos: t.provisos, doubt: strings.Join(t.doubts, ". ")}
 	var results []reports.Result
 	var notChecked []string
 	for _, r := range t.Reports {
@@ -45,6 +46,9 @@ func (t *TableReport) print(out io.Writer) error {
 	}
 	if note := all.knownNote(); note != "" {
 		all.warn(note)
+	}
+	if t.description != "" {
+		fmt.Fprintf(out, "The queue's description. Correct a wrong line under \"table\" in the gate's file, or with --describe KEY=VALUE:\n%s\n", t.description)
 	}
 	for _, sentence := range t.scope {
 		fmt.Fprintf(out, "%s%s.\n", strings.ToUpper(sentence[:1]), sentence[1:])
@@ -84,9 +88,9 @@ func (t *TableReport) printProblems(out io.Writer) {
 	further := map[string][]string{} // the other rows of each failure
 	for _, r := range t.Reports {
 		isNew := r.Result.Skipped != ""
-		for _, check := range r.Result.Checks {
-			line := lineOf(&check, r.window)
-			if isViolated(check) && !slices.Contains(lines, line) {
+		for _, c := range r.Result.Checks {
+			line := lineOf(&c, r.window)
+			if check.IsViolated(c) && !slices.Contains(lines, line) {
 				lines = append(lines, line)
 				isNew = true
 			}
@@ -95,22 +99,22 @@ func (t *TableReport) printProblems(out io.Writer) {
 			r.printProblems(out)
 			continue
 		}
-		for _, check := range r.Result.Checks {
-			if line := lineOf(&check, r.window); isViolated(check) {
+		for _, c := range r.Result.Checks {
+			if line := lineOf(&c, r.window); check.IsViolated(c) {
 				further[line] = append(further[line], r.Result.Name)
 			}
 		}
 	}
 	for _, line := range lines {
-		if rows := further[line]; len(rows) > 0 {
-			fmt.Fprintf(out, "  FAIL  %s, also in: %s\n\n", line, strings.Join(rows, "; "))
+		if others := further[line]; len(others) > 0 {
+			fmt.Fprintf(out, "  FAIL  %s, also in: %s\n\n", line, strings.Join(others, "; "))
 		}
 	}
 }
 
 // printStory prints the details of a check's first violation: the values, and how to accept it.
-func printStory(out io.Writer, check reports.Check) {
-	for line := range strings.Lines(check.Violations[0].Story) {
+func printStory(out io.Writer, c reports.Check) {
+	for line := range strings.Lines(c.Violations[0].Story) {
 		fmt.Fprint(out, "        ", inert.Text(line))
 	}
 }
@@ -125,10 +129,10 @@ func (r *Report) printProblems(out io.Writer) {
 	if r.Result.Skipped != "" {
 		fmt.Fprintf(out, "  SKIP  %s\n", inert.Text(r.Result.Skipped))
 	}
-	for _, check := range r.Result.Checks {
-		if isViolated(check) {
-			fmt.Fprintf(out, "  FAIL  %s\n", inert.Text(violationLines(check)[0]))
-			printStory(out, check)
+	for _, c := range r.Result.Checks {
+		if check.IsViolated(c) {
+			fmt.Fprintf(out, "  FAIL  %s\n", inert.Text(violationLines(c)[0]))
+			printStory(out, c)
 		}
 	}
 	if !r.isAbsent && !r.isSummary {

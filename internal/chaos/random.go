@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/storm"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -19,16 +19,16 @@ import (
 type randomRun struct {
 	*Report
 	out  io.Writer
-	save func(round *player.Round, record []byte) (path string, err error)
+	save func(round *storm.Round, record []byte) (path string, err error)
 
 	events     int
 	injected   []faults.Fault
 	hitWorker  bool
-	uncompared []string        // the service's own collections
-	vitals     []player.Vitals // after each round
+	uncompared []string       // the service's own collections
+	vitals     []storm.Vitals // after each round
 }
 
-func (r *randomRun) addRound(round *player.Round) error {
+func (r *randomRun) addRound(round *storm.Round) error {
 	j := round.Journal
 	r.events += round.Events
 	r.injected = append(r.injected, round.Faults...)
@@ -36,7 +36,7 @@ func (r *randomRun) addRound(round *player.Round) error {
 		return e.Kind == journal.FaultStruck && strings.HasPrefix(j.ProcessName(e.Process), "worker-")
 	})
 	r.vitals = append(r.vitals, round.Vitals)
-	result, accepted := r.judgeRound(round, "")
+	result, accepted := r.judgeRound(round.Round, "")
 	verdict := "everything holds"
 	if len(accepted) > 0 {
 		verdict = "only known failures"
@@ -56,23 +56,23 @@ func (r *randomRun) addRound(round *player.Round) error {
 	}
 	_, err := fmt.Fprintf(r.out, "round %d: %d events, %d faults, %.1f s%s: %s\n", round.Number,
 		round.Events, len(round.Faults), round.Lasted.Seconds(), resources(round.Vitals), verdict)
-	for _, check := range result.Checks {
-		if lines := violationLines(check); len(lines) > 0 {
+	for _, c := range result.Checks {
+		if lines := violationLines(c); len(lines) > 0 {
 			fmt.Fprintf(r.out, "  FAIL  %s\n", lines[0]) // The file has the others.
-			printStory(r.out, check)
+			printStory(r.out, c)
 		}
 	}
 	return err
 }
 
 // keep saves a failed round, since its timing cannot be replayed.
-func (r *randomRun) keep(round *player.Round, result reports.Result) (path string, err error) {
+func (r *randomRun) keep(round *storm.Round, result reports.Result) (path string, err error) {
 	file := fmt.Sprintf("round-%d.html", round.Number)
 	page := reports.PageOfRecord(&scenarios.Run{Journal: round.Journal}, result)
 	r.Pages = append(r.Pages, Page{file, page})
-	for _, check := range result.Checks {
-		for i := range check.Violations {
-			check.Violations[i].Page = file
+	for _, c := range result.Checks {
+		for i := range c.Violations {
+			c.Violations[i].Page = file
 		}
 	}
 	var record bytes.Buffer
@@ -86,7 +86,7 @@ func (r *randomRun) keep(round *player.Round, result reports.Result) (path strin
 }
 
 // resources lists what a process holds, as far as it is known.
-func resources(v player.Vitals) (text string) {
+func resources(v storm.Vitals) (text string) {
 	for _, held := range []struct {
 		count int
 		unit  string
@@ -104,7 +104,7 @@ func (r *randomRun) finish() {
 		r.warn(`random faults have no reference, so only "simrun table" compares ` + strings.Join(r.uncompared, ", "))
 	}
 	steady := reports.Check{Name: "steady", Statement: "A long-lived worker leaks no resources."}
-	for _, grown := range player.Grown(r.vitals) {
+	for _, grown := range storm.Grown(r.vitals) {
 		steady.Violations = append(steady.Violations, reports.Violation{What: grown})
 		fmt.Fprintf(r.out, "  FAIL  steady: worker-1 leaks %s\n", grown)
 	}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/properties"
@@ -35,7 +37,7 @@ type Report struct {
 
 	// A service's row has a round, whose job has that life.
 	round *player.Round
-	life  *player.Life
+	life  *queue.Description
 	// isAbsent says that the queue has no such window. isSummary says that the report is no row.
 	isAbsent, isSummary bool
 
@@ -46,8 +48,8 @@ type Report struct {
 	known       *Known
 	accepted    []reports.Check // the failed checks that are known
 	knownLines  []string        // that have accepted those
-	assumptions []string        // see service.assumptions
-	doubt       string          // see TableReport
+	assumptions []string        // see study.Study.Assumptions
+	doubt       string          // why a pass holds only in part, or ""
 	provisos    []string        // which end the line of a pass
 	unknown     map[string]int  // the service's commands that were not recognized
 }
@@ -101,9 +103,9 @@ func (r *Report) PrefixPages(prefix string) {
 	for i := range r.Pages {
 		r.Pages[i].file = prefix + r.Pages[i].file
 	}
-	for _, check := range r.Result.Checks {
-		for i := range check.Violations {
-			if v := &check.Violations[i]; v.Page != "" {
+	for _, c := range r.Result.Checks {
+		for i := range c.Violations {
+			if v := &c.Violations[i]; v.Page != "" {
 				v.Page = prefix + v.Page
 			} else if len(r.Pages) > 0 && r.Pages[0].file == prefix+scenarioPage {
 				v.Page = r.Pages[0].file
@@ -157,7 +159,7 @@ func whyInconclusive(ctx context.Context, err error) string {
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return "interrupted"
-	case errors.Is(err, player.ErrInconclusive):
+	case errors.Is(err, rig.ErrInconclusive):
 		return strings.TrimPrefix(err.Error(), inconclusivePrefix)
 	}
 	return ""
@@ -177,14 +179,14 @@ func (r *Report) judge(j *journal.Journal, ids []string, first ...reports.Check)
 		if ids != nil && !slices.Contains(ids, p.ID) {
 			continue
 		}
-		check := reports.Check{ID: p.ID, Name: p.Name, Statement: p.Statement, Notes: verdict.Notes}
-		check.Exercise = new(verdict.Exercise())
+		c := reports.Check{ID: p.ID, Name: p.Name, Statement: p.Statement, Notes: verdict.Notes}
+		c.Exercise = new(verdict.Exercise())
 		for _, v := range verdict.Violations {
-			check.Violations = append(check.Violations, reports.Violation{
+			c.Violations = append(c.Violations, reports.Violation{
 				What: v.What, Step: v.Step, Time: v.Time, Reproduce: result.Reproduce,
 			})
 		}
-		result.Checks = append(result.Checks, check)
+		result.Checks = append(result.Checks, c)
 	}
 	if result.Status() == reports.Violated {
 		result.Failed = 1
@@ -194,27 +196,27 @@ func (r *Report) judge(j *journal.Journal, ids []string, first ...reports.Check)
 
 // recoveryCheck fails if deliveries were still pending when the run stopped waiting.
 func recoveryCheck(settled bool) reports.Check {
-	check := reports.Check{
+	c := reports.Check{
 		Name:      "recovery in time",
 		Statement: "Every delivery completes within a minute of the last fault, or for a service, of the previous delivery.",
 	}
 	if !settled {
-		check.Violations = []reports.Violation{{
+		c.Violations = []reports.Violation{{
 			What: "expected recovery within a minute; saw pending deliveries or unsubscribed workers",
 		}}
 	}
-	return check
+	return c
 }
 
 // violationLines has a line for each violation.
 func violationLines(checks ...reports.Check) (lines []string) {
-	for _, check := range checks {
-		for _, v := range check.Violations {
+	for _, c := range checks {
+		for _, v := range c.Violations {
 			where := ""
 			if v.Step > 0 {
 				where = fmt.Sprintf(", at step %d (%s)", v.Step, journal.Clock(v.Time))
 			}
-			lines = append(lines, check.Label()+where+": "+v.What)
+			lines = append(lines, c.Label()+where+": "+v.What)
 		}
 	}
 	return lines

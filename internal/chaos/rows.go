@@ -6,21 +6,21 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
-	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/internal/chaos/study"
 )
 
 func (t *Table) runService(ctx context.Context, options player.Options, out io.Writer, result *TableReport) error {
-	service, err := t.openService(ctx, options, out)
+	service, err := t.openStudy(ctx, options, out)
 	if err == nil {
-		defer service.close()
+		defer service.Close()
 		err = t.prepare(service, out)
 	}
 	if err != nil {
@@ -30,37 +30,43 @@ func (t *Table) runService(ctx context.Context, options player.Options, out io.W
 		result.Reports = []*Report{report}
 		return report.unlessInconclusive(ctx, err)
 	}
-	if service.repeated != nil {
+	if service.Repeated != nil {
 		t.reportRepeatedJob(service, result)
 		return nil
 	}
-	singles := t.newSingles(service, out)
-	var rows []*Report
+	runner := &rowRunner{Table: t, service: service, out: out}
+	singles := t.newSingles(service, &runner.judging, out)
+	isForeign := !service.Queue().IsProtocol()
+	var done []*Report
 	var group errgroup.Group
 	started := make(chan struct{})
 	group.Go(func() (err error) {
-		rows, err = t.runRows(ctx, service, out, func() { close(started) })
+		done, err = runner.runAll(ctx, func() { close(started) })
 		return err
 	})
 	<-started
-	if service.queue == nil { // more benches would have to start, and their load could spoil a row
+	if !isForeign { // more benches would have to start, and their load could spoil a row
 		if err := group.Wait(); err != nil {
 			return err
 		}
 	}
-	if t.SingleFaults || service.queue != nil {
+	if t.SingleFaults || isForeign {
 		group.Go(func() error { return singles.inject(ctx) })
 	}
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	keys, keysErr := service.tryKeys()
-	if keysErr != nil && whyInconclusive(ctx, keysErr) == "" {
-		return keysErr
+	presumed, lastErr := service.Presumed()
+	var keys *player.Round
+	if lastErr == nil {
+		keys, lastErr = service.TryKeys()
+	}
+	if lastErr != nil && whyInconclusive(ctx, lastErr) == "" {
+		return lastErr
 	}
 	fmt.Fprintln(out)
-	result.Reports = rows
-	result.addRows("service", service.collections)
+	result.Reports = done
+	result.addRows("service", service.Collections)
 	if len(singles.runs) > 0 || !singles.Holds() {
 		result.Reports = append(result.Reports, singles.finish()...)
 	}
@@ -72,49 +78,46 @@ func (t *Table) runService(ctx context.Context, options player.Options, out io.W
 	}
 	requireOneChecked(result.Reports...)
 	t.conclude(service, result)
-	t.reportKeys(service, keys, result)
-	if keysErr != nil && result.Holds() {
-		t.unchecked(result, "the keys", "").inconclusive(whyInconclusive(ctx, keysErr))
+	t.reportPresumed(presumed, result)
+	if keys != nil {
+		t.reportKeys(service.Queue(), service.Plain.Data, keys, result)
+	}
+	if lastErr != nil && result.Holds() {
+		t.unchecked(result, "the last runs", "").inconclusive(whyInconclusive(ctx, lastErr))
 	}
 	return nil
 }
 
 // prepare measures a foreign queue's lease, and starts further benches meanwhile.
-func (t *Table) prepare(service *service, out io.Writer) error {
-	if service.queue == nil || service.repeated != nil {
+func (t *Table) prepare(service *study.Study, out io.Writer) error {
+	if service.Repeated != nil {
 		return nil
 	}
-	if t.Only == "" {
-		service.pool.widen()
+	if t.Only == "" && !service.Queue().IsProtocol() {
+		service.Widen()
 	}
-	if service.life.Claim == "" {
-		return nil
-	}
-	fmt.Fprintln(out, "measuring the lease: a worker is killed after its claim")
-	base, err := service.referenceOf(1)
-	if err == nil {
-		service.measure(base)
-	}
-	return err
+	return service.MeasureLease(out)
 }
 
 // conclude adds the guarantees, and a report for each thing that no row has checked.
-func (t *Table) conclude(service *service, result *TableReport) {
-	result.scope = service.scope()
+func (t *Table) conclude(service *study.Study, result *TableReport) {
+	result.scope = service.Scope()
+	result.description = service.Description()
 	for _, g := range guarantees {
-		line, isChecked := g.verdict(result.Reports, service.queue != nil)
+		line, isChecked := g.verdict(result.Reports, !service.Queue().IsProtocol())
 		result.guarantees = append(result.guarantees, line)
 		if !isChecked && t.Only == "" {
-			t.unchecked(result, g.keys[0], line)
+			// A worker that claims nothing has no lease, so no check is missing.
+			t.unchecked(result, g.keys[0], line).isAbsent = len(service.Queue().Claims) == 0
 		}
 	}
-	if why := service.uncompared(); why != "" {
+	if why := service.Uncompared(); why != "" {
 		t.unchecked(result, "the data", "").inconclusive(why)
 	}
 	if err := seccomp.Available(); err != nil {
 		t.unchecked(result, "direct connections", notCheckedPrefix+"a call that ignores the proxy variables is neither stopped nor seen: "+err.Error())
 	}
-	result.provisos = t.provisos(service.assumptions())
+	result.provisos = t.provisos(service.Assumptions())
 }
 
 // unchecked adds the report of something that no row has checked.
@@ -133,34 +136,30 @@ const queueTime = 5 * time.Millisecond
 // rowRunner runs the rows of one table.
 type rowRunner struct {
 	*Table
-	service *service
+	service *study.Study
 	out     io.Writer
-	// everyError is the round of the job that always fails, which two rows need.
-	everyError func() (*player.Round, error)
+	// judging guards the known lines, and the output of the progress.
+	judging sync.Mutex
 }
 
-// runRows runs as many rows of the protocol at once as a reference has samples, and those of a
-// foreign queue on all benches. It calls started once each has asked for its bench.
-func (t *Table) runRows(ctx context.Context, service *service, out io.Writer, started func()) ([]*Report, error) {
-	runner := rowRunner{Table: t, service: service, out: out}
+// protocolRowsAtOnce is the number of benches that the runs without faults have started.
+const protocolRowsAtOnce = 3
+
+// runAll runs the rows side by side. It calls started once each has asked for its bench.
+func (r *rowRunner) runAll(ctx context.Context, started func()) ([]*Report, error) {
 	var parallel errgroup.Group
-	rows := service.life.ProtocolRows()
-	if service.queue == nil {
-		parallel.SetLimit(min(samples, t.benches()))
-	} else {
-		rows = service.life.ForeignRows(t.Plan.Workers)
-		everyError := rowNamed(rows, player.ErrorEveryTime)
-		runner.everyError = sync.OnceValues(func() (*player.Round, error) { return service.pool.try(everyError) })
+	if r.service.Queue().IsProtocol() {
+		parallel.SetLimit(min(protocolRowsAtOnce, r.service.Benches()))
 	}
-	rows = t.selected(rows)
-	done := make([]*Report, len(rows))
+	selected := r.selected(r.service.Rows())
+	done := make([]*Report, len(selected))
 	for _, isLong := range []bool{true, false} { // the rows that take many leases begin first
-		for i, row := range rows {
-			if isLong != (row.Name == player.CrashEveryTime || row.Name == player.ErrorEveryTime) {
+		for i, row := range selected {
+			if isLong != row.Experiment.EveryTime {
 				continue
 			}
 			parallel.Go(func() (err error) {
-				done[i], err = runner.run(row)
+				done[i], err = r.run(row)
 				return done[i].unlessInconclusive(ctx, err)
 			})
 			time.Sleep(queueTime)
@@ -170,61 +169,25 @@ func (t *Table) runRows(ctx context.Context, service *service, out io.Writer, st
 	return done, parallel.Wait()
 }
 
-func rowNamed(rows []player.Trial, name string) player.Trial {
-	return rows[slices.IndexFunc(rows, func(row player.Trial) bool { return row.Name == name })]
-}
-
 // run repeats a row while a stall of the machine leaves it open.
-func (r *rowRunner) run(row player.Trial) (report *Report, err error) {
-	for range rowTries {
+func (r *rowRunner) run(row rows.Trial) (report *Report, err error) {
+	for range study.Tries {
 		report = r.rowReport(row.Name)
-		report.isForeign = r.service.queue != nil
-		report.collections = r.service.collections
-		report.life = r.service.life
-		round, checks, err := r.try(row)
+		report.life = r.service.Queue()
+		report.isForeign = !report.life.IsProtocol()
+		report.collections = r.service.Collections
+		round, checks, err := r.service.Try(row)
 		if err != nil {
 			return report, err
 		}
-		r.service.judging.Lock()
+		r.judging.Lock()
 		report.judgeRow(row, round, checks)
 		report.countUnknown()
 		fmt.Fprintf(r.out, "%s: %s\n", row.Name, report.progress())
-		r.service.judging.Unlock()
+		r.judging.Unlock()
 		if !round.Settled || !report.isSpoiled() {
 			break
 		}
 	}
 	return report, nil
-}
-
-func (r *rowRunner) try(row player.Trial) (*player.Round, []reports.Check, error) {
-	s := r.service
-	if row.Absent != "" {
-		return &player.Round{Settled: true, Absent: row.Absent}, nil, nil
-	}
-	if row.Name == player.ErrorEveryTime {
-		round, err := r.everyError()
-		if err != nil {
-			return nil, nil, err
-		}
-		return round, s.check(row, round, nil), nil
-	}
-	round, checks, err := s.try(row)
-	if err != nil || row.Name != player.CrashEveryTime || s.queue == nil || round.Unreached != "" {
-		return round, checks, err
-	}
-	failing, err := r.everyError()
-	if err == nil && isViolated(limitCheck(round.Trace, failing.Trace, s.life)) { // the queue may only have backed off
-		patient := rowNamed(s.life.ForeignRows(r.Plan.Workers), player.ErrorEveryTime)
-		patient.Patient = true
-		failing, err = s.pool.try(patient)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	base, err := s.referenceOf(1)
-	if err == nil && base.dueLater(failing.Data) == "" {
-		checks = append(checks, limitCheck(round.Trace, failing.Trace, s.life))
-	}
-	return round, checks, err
 }

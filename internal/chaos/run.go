@@ -1,5 +1,5 @@
 // Package chaos runs a chaos test for "simrun chaos" or the gate: it starts the database, has
-// package player inject faults, and turns the journals into a verdict.
+// package storm or package study do the runs, and turns what they show into reports.
 package chaos
 
 import (
@@ -14,7 +14,11 @@ import (
 	"sync"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
+	"github.com/fencepost-sim/fencepost/internal/chaos/storm"
+	"github.com/fencepost-sim/fencepost/internal/chaos/study"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -24,9 +28,9 @@ import (
 type Config struct {
 	Scenario *scenarios.Scenario // nil for random faults
 	Variant  scenarios.Variant
-	Plan     player.Plan
+	Plan     storm.Plan
 	Service  player.Service // without Workers, the built-in worker runs
-	StepDown bool           // see player.Options
+	StepDown bool           // see rig.Options
 	Database string         // empty for a temporary one
 	MongoDB  string         // see CheckMongoDB
 	Mutant   string         // enabled in the built-in worker
@@ -63,7 +67,10 @@ func (c *Config) open(ctx context.Context, skips bool) (options player.Options, 
 		}
 	}
 	c.Again = redact.Known(strings.ReplaceAll(c.Again, db.uri, redact.URI(db.uri)))
-	options = player.Options{URI: db.uri, Database: c.Database, StepDown: c.StepDown, Self: []string{simrun, "work"}, Primary: db.primary}
+	options = player.Options{
+		Options: rig.Options{URI: db.uri, Database: c.Database, StepDown: c.StepDown, Primary: db.primary},
+		Self:    []string{simrun, "work"},
+	}
 	if skips {
 		options.Server = serverOnClock(c.MongoDB, simrun)
 	}
@@ -177,7 +184,7 @@ func (c *Config) introduce(out io.Writer, database string) {
 		fmt.Fprintf(out, "%s: %s\n%s, real processes on %s\n\n%s\n\n",
 			s.Name, s.Title, c.Variant, database, wrap(s.Story, 100))
 		fmt.Fprintf(out, "All times are %d times shorter than in the simulation: "+
-			"a lease lasts 2 s, not 30.\n\n", player.Faster)
+			"a lease lasts 2 s, not 30.\n\n", storm.Faster)
 	}
 }
 
@@ -186,7 +193,7 @@ func (c *Config) inject(ctx context.Context, options player.Options, out io.Writ
 	case c.Scenario == nil:
 		options.Say = out
 		random := &randomRun{Report: r, out: masked{cmp.Or(c.Progress, out)}, save: c.saveRound}
-		if err := player.Storm(ctx, options, c.Plan, random.addRound); err != nil {
+		if err := storm.Run(ctx, options, c.Plan, random.addRound); err != nil {
 			return err
 		}
 		random.finish()
@@ -194,7 +201,7 @@ func (c *Config) inject(ctx context.Context, options player.Options, out io.Writ
 	case options.Service != nil:
 		return c.tryScenario(ctx, options, out, r)
 	}
-	result, err := player.Scenario(ctx, options, c.Scenario, c.Variant)
+	result, err := storm.Scenario(ctx, options, c.Scenario, c.Variant)
 	if err != nil {
 		return err
 	}
@@ -202,33 +209,36 @@ func (c *Config) inject(ctx context.Context, options player.Options, out io.Writ
 	return r.printRun(out, c.Scenario)
 }
 
+func (c *Config) openStudy(ctx context.Context, options player.Options, progress io.Writer) (*study.Study, error) {
+	return study.Open(ctx, study.Options{Options: options, Workers: c.Plan.Workers, Parallel: c.Parallel}, progress)
+}
+
 // tryScenario waits longer for its fault than a table does: a handler that the run cannot fail may
 // fail by itself.
 func (c *Config) tryScenario(ctx context.Context, options player.Options, out io.Writer, r *Report) error {
-	trial, err := player.Row(c.Scenario.Name)
+	if err := rows.CheckScenario(c.Scenario.Name); err != nil {
+		return err
+	}
+	service, err := c.openStudy(ctx, options, io.Discard)
 	if err != nil {
 		return err
 	}
-	service, err := c.openService(ctx, options, io.Discard)
-	if err != nil {
-		return err
-	}
-	defer service.close()
-	if service.queue != nil {
+	defer service.Close()
+	if !service.Queue().IsProtocol() {
 		return fmt.Errorf(`the scenarios are those of the protocol, which your service does not follow: %s; use "simrun table --worker"`,
-			service.queue.Foreign)
+			service.Queue().Foreign)
 	}
-	trial = rowNamed(service.life.ProtocolRows(), trial.Name)
+	trial := rows.Named(service.Rows(), c.Scenario.Name)
 	trial.Patience = c.Plan.Duration
-	round, checks, err := service.try(trial)
+	round, checks, err := service.Try(trial)
 	if err != nil {
 		return err
 	}
-	r.collections = service.collections
-	r.life = service.life
-	r.assumptions = service.assumptions()
+	r.collections = service.Collections
+	r.life = service.Queue()
+	r.assumptions = service.Assumptions()
 	r.judgeRow(trial, round, checks)
-	if why := service.uncompared(); why != "" && c.Service.Load == "" {
+	if why := service.Uncompared(); why != "" && c.Service.Load == "" {
 		r.inconclusive(why)
 	} else if why != "" {
 		r.warn(why)
@@ -237,7 +247,7 @@ func (c *Config) tryScenario(ctx context.Context, options player.Options, out io
 	return r.printRun(out, c.Scenario)
 }
 
-func (c *Config) saveRound(round *player.Round, record []byte) (path string, err error) {
+func (c *Config) saveRound(round *storm.Round, record []byte) (path string, err error) {
 	if err := os.MkdirAll(c.Save, 0o777); err != nil {
 		return "", fmt.Errorf("--save: %w", err)
 	}

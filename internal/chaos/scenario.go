@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
+	"github.com/fencepost-sim/fencepost/internal/chaos/storm"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -19,7 +20,7 @@ import (
 const scenarioPage = "index.html"
 
 // judgeScenario makes the report that of a scenario's run on the built-in worker.
-func (r *Report) judgeScenario(run *player.Result) {
+func (r *Report) judgeScenario(run *storm.Result) {
 	r.stall = run.Slow
 	if slices.ContainsFunc(run.Unstruck, func(f faults.Fault) bool { return f.Kind == faults.Drop }) {
 		r.inconclusive("no worker got a notification that could be dropped")
@@ -32,16 +33,16 @@ func (r *Report) judgeScenario(run *player.Result) {
 
 // expectedCheck fails for the differences from a scenario's outcome.
 func (r *Report) expectedCheck(differences []string, stall, lease time.Duration) reports.Check {
-	check := reports.Check{Name: "as in the simulation", Statement: "The outcome matches the scenario."}
+	c := reports.Check{Name: "as in the simulation", Statement: "The outcome matches the scenario."}
 	for _, difference := range differences {
 		// A stall that can cost a lease is one more fault, which the scenario does not expect.
 		if stall > lease/2 {
 			r.inconclusive("a stall may have changed the outcome: " + difference)
 		} else {
-			check.Violations = append(check.Violations, reports.Violation{What: difference})
+			c.Violations = append(c.Violations, reports.Violation{What: difference})
 		}
 	}
-	return check
+	return c
 }
 
 // keepRun keeps the only run of a report that has been judged.
@@ -67,12 +68,12 @@ func (r *Report) printRun(out io.Writer, s *scenarios.Scenario) error {
 		fmt.Fprint(out, "The handler ran twice for one event. Only your service knows whether its effect happened twice.\n\n")
 	}
 	fmt.Fprint(out, reports.PassedLines(r.Result.Checks))
-	for _, check := range r.Result.Checks {
-		for _, line := range violationLines(check) {
+	for _, c := range r.Result.Checks {
+		for _, line := range violationLines(c) {
 			fmt.Fprintf(out, "  FAIL  %s\n", line)
 		}
-		if isViolated(check) {
-			printStory(out, check)
+		if check.IsViolated(c) {
+			printStory(out, c)
 		}
 	}
 	_, err := fmt.Fprint(out, "\n", recoveryOf(r.run.Journal))

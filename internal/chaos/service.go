@@ -11,7 +11,11 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
+	"github.com/fencepost-sim/fencepost/internal/chaos/enginejournal"
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -38,19 +42,19 @@ func (r *Report) judgeRound(round *player.Round, window string, more ...reports.
 	if round.TriedFairness {
 		checks = append(checks, fairnessCheck(round.Starved))
 	}
-	ids := player.Judged
+	ids := enginejournal.Judged
 	switch {
 	case round.Foreign:
 		r.isForeign = true
 		ids = []string{}
 	case round.HandlersVisible:
 		r.sawHandlers = true
-		ids = player.JudgedWithHandlers
+		ids = enginejournal.JudgedWithHandlers
 		checks = append(checks, closingCheck(round.Journal))
 	}
 	result = r.judge(round.Journal, ids, checks...)
-	if firstRefusal(round.Trace) >= 0 {
-		result.Checks = slices.DeleteFunc(result.Checks, func(c reports.Check) bool { return slices.Contains(needSuccess, keyOf(&c)) })
+	if round.Trace.FirstRefusal() >= 0 {
+		result.Checks = slices.DeleteFunc(result.Checks, func(c reports.Check) bool { return slices.Contains(check.NeedSuccess, keyOf(&c)) })
 	}
 	explain(&result, round, window)
 	accepted = r.acceptKnown(&result, window)
@@ -59,15 +63,15 @@ func (r *Report) judgeRound(round *player.Round, window string, more ...reports.
 }
 
 func fairnessCheck(starved string) reports.Check {
-	check := reports.Check{Name: "fairness", Statement: "A topic whose handler keeps failing does not keep the others waiting."}
+	c := reports.Check{Name: "fairness", Statement: "A topic whose handler keeps failing does not keep the others waiting."}
 	if starved != "" {
-		check.Violations = []reports.Violation{{What: starved}}
+		c.Violations = []reports.Violation{{What: starved}}
 	}
-	return check
+	return c
 }
 
 // invisibleHandlers explains what a service's run lacks without the call of its handlers.
-const invisibleHandlers = "not every handler posts its event to " + player.HandlerVariable +
+const invisibleHandlers = "not every handler posts its event to " + history.HandlerVariable +
 	", or a guard or a fault has come between a handler and that call"
 
 // countUnknown puts the commands that were not recognized into the result.
@@ -83,7 +87,7 @@ func (r *Report) countUnknown() {
 }
 
 // judgeRow makes the report that of one row of a service's table.
-func (r *Report) judgeRow(row player.Trial, round *player.Round, checks []reports.Check) {
+func (r *Report) judgeRow(row rows.Trial, round *player.Round, checks []reports.Check) {
 	if round.Absent != "" {
 		r.isAbsent = true
 		r.Result.Skipped = absentPrefix + round.Absent
@@ -100,8 +104,8 @@ func (r *Report) judgeRow(row player.Trial, round *player.Round, checks []report
 	switch {
 	case isScenario && len(round.Faults) == 0:
 		r.skipRow(row, round)
-	case round.Unreached == stalled:
-		r.inconclusive(stalled)
+	case round.Unreached == check.Stalled:
+		r.inconclusive(check.Stalled)
 	case round.Unreached != "":
 		r.Result.Skipped = notCheckedPrefix + round.Unreached
 	case isScenario && round.HandlersVisible:
@@ -120,7 +124,7 @@ func (r *Report) attempts() int {
 	if len(r.outcomes) > 0 {
 		return len(r.outcomes[0].Attempts)
 	}
-	return r.round.Trace.Count(player.HandlerStart)
+	return r.round.Trace.Count(history.HandlerStart)
 }
 
 // progress is the verdict on a row, in a few words.
@@ -133,7 +137,7 @@ func (r *Report) progress() string {
 
 // skipRow says why a row has not had its fault. If the fault needs what the service does not use or
 // does not show, the row is only not checked: a correct worker could otherwise never pass.
-func (r *Report) skipRow(row player.Trial, round *player.Round) {
+func (r *Report) skipRow(row rows.Trial, round *player.Round) {
 	const reason = "no worker reached the injection point"
 	switch fault, _ := row.Fault(); {
 	case fault.Kind == faults.Drop:

@@ -11,11 +11,16 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
+	"github.com/fencepost-sim/fencepost/internal/chaos/study"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -24,7 +29,8 @@ import (
 type singles struct {
 	*Report
 	table   *Table
-	service *service
+	service *study.Study
+	judging *sync.Mutex // see rowRunner
 	out     io.Writer
 
 	started int // trials so far
@@ -48,11 +54,11 @@ type singleRun struct {
 	page                 *reports.Page // of a failed run
 }
 
-func (t *Table) newSingles(service *service, out io.Writer) *singles {
+func (t *Table) newSingles(service *study.Study, judging *sync.Mutex, out io.Writer) *singles {
 	report := t.newReport()
 	report.Result.Name = "single faults"
 	report.isSummary = true
-	return &singles{Report: report, table: t, service: service, out: out}
+	return &singles{Report: report, table: t, service: service, judging: judging, out: out}
 }
 
 // inject runs the faults. If it cannot run all, the report says so.
@@ -69,29 +75,32 @@ func (s *singles) inject(ctx context.Context) error {
 // runAll runs the scenes, which have no fault, and then the faults at the commands that they show.
 // The table of a foreign queue always has the crashes, which cover what its life leaves out.
 func (s *singles) runAll() (err error) {
-	scenes, rounds := s.service.pool.first.Scenes(), []*player.Round{s.service.plain}
+	q, plain := s.service.Queue(), s.service.Plain
+	scenes := rows.Scenes(q, s.table.Plan.Workers, s.table.Service.Concurrency)
+	var runs []*history.Run
 	if s.table.SingleFaults {
-		rounds, err = s.tryEach(scenes)
+		runs, err = s.tryEach(scenes)
 	} else {
 		scenes = scenes[:1]
+		runs = []*history.Run{&plain.Run}
 	}
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(rounds, func(round *player.Round) bool { return !round.Settled }) {
-		return errUnsettled // no fault could be judged
+	if slices.ContainsFunc(runs, func(run *history.Run) bool { return !run.Settled }) {
+		return study.ErrUnsettled // no fault could be judged
 	}
-	trials := player.SingleFaults(scenes, rounds)
+	trials := rows.SingleFaults(q, scenes, runs)
 	if s.table.SingleFaults {
-		trials = append(player.Hazards(len(s.table.Service.Events)), trials...) // they take longest
+		trials = append(rows.Hazards(len(s.table.Service.Events)), trials...) // they take longest
 	} else {
-		trials = slices.DeleteFunc(trials, func(trial player.Trial) bool {
+		trials = slices.DeleteFunc(trials, func(trial rows.Trial) bool {
 			fault, _ := trial.Fault()
 			return fault.Kind != faults.Crash
 		})
 	}
-	if s.service.queue != nil {
-		trials = append(trials, player.CrashesInBatch(s.service.plain)...)
+	if !q.IsProtocol() {
+		trials = append(trials, rows.CrashesInBatch(&plain.Run)...)
 	}
 	_, err = s.tryEach(s.table.selected(trials))
 	return err
@@ -99,36 +108,34 @@ func (s *singles) runAll() (err error) {
 
 // tryEach runs trials side by side. A scene that --only leaves out is reported only if it does not
 // settle.
-func (s *singles) tryEach(trials []player.Trial) ([]*player.Round, error) {
+func (s *singles) tryEach(trials []rows.Trial) ([]*history.Run, error) {
 	first := s.started
 	s.started += len(trials)
 	s.planned += len(s.table.selected(slices.Clone(trials)))
-	rounds := make([]*player.Round, len(trials))
+	runs := make([]*history.Run, len(trials))
 	var group errgroup.Group
-	group.SetLimit(s.table.benches())
+	group.SetLimit(s.service.Benches())
 	for i, trial := range trials {
 		group.Go(func() error {
-			round, checks, err := s.service.try(trial)
+			round, checks, err := s.service.Try(trial)
 			if err != nil {
 				return err
 			}
 			if s.table.selects(trial) || !round.Settled {
 				s.add(first+i, trial, round, checks)
 			}
-			round.Journal = nil // hundreds of them would fill the memory
-			round.Data = player.Data{}
-			round.Trace = nil
-			rounds[i] = round
+			// Hundreds of whole rounds would fill the memory.
+			runs[i] = &history.Run{Settled: round.Settled, Lease: round.Lease, Visits: round.Visits}
 			return nil
 		})
 	}
-	return rounds, group.Wait()
+	return runs, group.Wait()
 }
 
 // add judges a round, and prints its verdict.
-func (s *singles) add(number int, trial player.Trial, round *player.Round, checks []reports.Check) {
-	s.service.judging.Lock()
-	defer s.service.judging.Unlock()
+func (s *singles) add(number int, trial rows.Trial, round *player.Round, checks []reports.Check) {
+	s.judging.Lock()
+	defer s.judging.Unlock()
 	run := singleRun{number: number, name: trial.Name, window: trial.Name, unreached: round.Unreached, hasFault: len(round.Faults) > 0}
 	if fault, ok := trial.Fault(); ok {
 		run.window = fault.Point
@@ -150,12 +157,12 @@ func (s *singles) judgeSingle(run *singleRun, round *player.Round, checks []repo
 	run.knownLines = s.knownLines
 	s.knownLines = nil
 	run.accepted = accepted
-	run.isCompared = slices.ContainsFunc(checks, func(check reports.Check) bool { return check.Statement == dataStatement })
-	run.isRefused = firstRefusal(round.Trace) >= 0
+	run.isCompared = slices.ContainsFunc(checks, func(c reports.Check) bool { return c.Statement == check.DataStatement })
+	run.isRefused = round.Trace.FirstRefusal() >= 0
 	s.run = nil // only a single round gets its timeline
 	s.round = nil
 	if s.Result.Runs == 0 {
-		s.round = &player.Round{Trace: round.Trace}
+		s.round = &player.Round{Run: history.Run{Trace: round.Trace}}
 	}
 	if s.Result.Runs == 0 && !round.Foreign {
 		s.run = &scenarios.Run{Journal: round.Journal}
@@ -163,22 +170,20 @@ func (s *singles) judgeSingle(run *singleRun, round *player.Round, checks []repo
 	if result.Failed > 0 && !round.Foreign {
 		run.page = reports.PageOfRecord(&scenarios.Run{Journal: round.Journal}, result)
 	}
-	for _, check := range result.Checks {
-		if len(check.Violations) > 0 {
-			run.failed = append(run.failed, check)
+	for _, c := range result.Checks {
+		if len(c.Violations) > 0 {
+			run.failed = append(run.failed, c)
 		}
 	}
-	result.Checks = slices.DeleteFunc(slices.Clone(result.Checks), isViolated)
+	result.Checks = slices.DeleteFunc(slices.Clone(result.Checks), check.IsViolated)
 	s.Result.Add(result)
 }
-
-func isViolated(check reports.Check) bool { return len(check.Violations) > 0 }
 
 func (run *singleRun) verdict() string {
 	labels := func(checks []reports.Check) string {
 		var all []string
-		for _, check := range checks {
-			all = append(all, check.Label())
+		for _, c := range checks {
+			all = append(all, c.Label())
 		}
 		return strings.Join(all, ", ")
 	}
@@ -208,7 +213,7 @@ func (s *singles) finish() []*Report {
 		}
 		// A check that has failed in one run has not passed.
 		for _, failed := range slices.Concat(run.failed, run.accepted) {
-			s.Result.Checks = slices.DeleteFunc(s.Result.Checks, func(check reports.Check) bool { return check.Statement == failed.Statement })
+			s.Result.Checks = slices.DeleteFunc(s.Result.Checks, func(c reports.Check) bool { return c.Statement == failed.Statement })
 		}
 	}
 	count := 0
@@ -229,8 +234,8 @@ func (s *singles) finish() []*Report {
 func (s *singles) rows() (all []*Report) {
 	faultless := map[string]bool{}
 	for _, run := range s.runs {
-		for _, check := range run.failed {
-			faultless[keyOf(&check)] = faultless[keyOf(&check)] || run.fault == ""
+		for _, c := range run.failed {
+			faultless[keyOf(&c)] = faultless[keyOf(&c)] || run.fault == ""
 		}
 	}
 	byWindow := map[string]*Report{}
@@ -267,18 +272,18 @@ func (r *Report) addRun(run singleRun, reproduce string, faultless map[string]bo
 		r.Result.Reproduce = reproduce
 	}
 	failed := reports.Result{Failed: 1}
-	for _, check := range run.failed {
-		v := check.Violations[0]
-		if faultless[keyOf(&check)] {
-			v.Story = strings.Replace(v.Story, acceptance(lineOf(&check, run.window)), acceptance(keyOf(&check)), 1)
+	for _, c := range run.failed {
+		v := c.Violations[0]
+		if faultless[keyOf(&c)] {
+			v.Story = strings.Replace(v.Story, acceptance(lineOf(&c, run.window)), acceptance(keyOf(&c)), 1)
 		}
 		v.What += "; " + run.name
 		v.Reproduce = reproduce
 		if hasPage {
 			v.Page = pageFile
 		}
-		check.Violations = []reports.Violation{v}
-		failed.Checks = append(failed.Checks, check)
+		c.Violations = []reports.Violation{v}
+		failed.Checks = append(failed.Checks, c)
 	}
 	r.Result.Add(failed)
 }

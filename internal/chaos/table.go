@@ -14,6 +14,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
+	"github.com/fencepost-sim/fencepost/internal/chaos/storm"
+	"github.com/fencepost-sim/fencepost/internal/chaos/study"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -40,11 +43,12 @@ type TableReport struct {
 	// has checked come last.
 	Reports []*Report
 
-	guarantees []string // a line for each
-	scope      []string // see service.scope
-	provisos   []string // see Config.provisos
-	doubt      string   // why a pass holds only in part, or ""
-	limits     []string // of all rows; see Report.limits
+	description string   // of a foreign queue
+	guarantees  []string // a line for each
+	scope       []string // see study.Study.Scope
+	provisos    []string // see Config.provisos
+	doubts      []string // why a pass holds only in part
+	limits      []string // of all rows; see Report.limits
 }
 
 // Holds is false after a violation, and if a row is inconclusive.
@@ -63,7 +67,7 @@ func (t *TableReport) Files(prefix string) (results []reports.Result, pages []Pa
 	for _, table := range t.Tables {
 		results[0].CrashTables = append(results[0].CrashTables, t.withRuns(table))
 	}
-	notes := slices.DeleteFunc(slices.Concat([]string{t.doubt}, t.guarantees, t.provisos, t.scope, t.limits, []string{results[0].Note}), func(note string) bool { return note == "" })
+	notes := slices.DeleteFunc(slices.Concat(t.doubts, t.guarantees, t.provisos, t.scope, t.limits, []string{results[0].Note}), func(note string) bool { return note == "" })
 	results[0].Note = strings.Join(notes, "; ")
 	results[0].Remarks = notes
 	return results, pages
@@ -88,14 +92,11 @@ func (r *Report) rowResult() reports.Result {
 	return result
 }
 
-// rowTries is how often a row runs while a stall of the machine makes it inconclusive.
-const rowTries = 3
-
 // Run writes progress, the tables and the verdict to out. After Ctrl-C, it reports the runs so far.
 func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	out = masked{out}
-	rows := t.selected(player.Rows())
-	if len(rows) == 0 && len(t.Service.Workers) == 0 {
+	names := slices.DeleteFunc(slices.Clone(rows.Simulated), func(name string) bool { return !strings.HasPrefix(name, t.Only) })
+	if len(names) == 0 && len(t.Service.Workers) == 0 {
 		return nil, fmt.Errorf("--only %q: no row begins with it", t.Only)
 	}
 	progress := masked{cmp.Or(t.Progress, out)}
@@ -112,7 +113,7 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	result := &TableReport{}
 	if options.Service == nil {
 		fmt.Fprintf(out, "%s, real processes on %s\n\n", t.Variant, db.description)
-		result.Reports, err = t.runBuiltIn(ctx, options, rows)
+		result.Reports, err = t.runBuiltIn(ctx, options, names)
 		if err == nil {
 			result.addRows("engine on real processes", nil)
 		}
@@ -180,10 +181,10 @@ func (t *TableReport) addRows(title string, collections []string) {
 	}
 }
 
-func (t *Table) selects(trial player.Trial) bool { return strings.HasPrefix(trial.Name, t.Only) }
+func (t *Table) selects(trial rows.Trial) bool { return strings.HasPrefix(trial.Name, t.Only) }
 
-func (t *Table) selected(trials []player.Trial) []player.Trial {
-	return slices.DeleteFunc(trials, func(trial player.Trial) bool { return !t.selects(trial) })
+func (t *Table) selected(trials []rows.Trial) []rows.Trial {
+	return slices.DeleteFunc(trials, func(trial rows.Trial) bool { return !t.selects(trial) })
 }
 
 // rowReport returns an empty report for a row.
@@ -201,14 +202,14 @@ func (t *Table) rowReport(name string) *Report {
 func (t *Table) only(name string) string { return t.Again + " --only " + shell.Quote(name) }
 
 // runBuiltIn runs the rows side by side, since they mostly wait for leases to expire.
-func (t *Table) runBuiltIn(ctx context.Context, options player.Options, rows []player.Trial) ([]*Report, error) {
-	done := make([]*Report, len(rows))
+func (t *Table) runBuiltIn(ctx context.Context, options player.Options, names []string) ([]*Report, error) {
+	done := make([]*Report, len(names))
 	var parallel errgroup.Group
 	parallel.SetLimit(2)
-	for i, row := range rows {
+	for i, name := range names {
 		parallel.Go(func() (err error) {
-			for range rowTries {
-				done[i], err = t.runScenario(ctx, options, row.Name)
+			for range study.Tries {
+				done[i], err = t.runScenario(ctx, options, name)
 				if err != nil || !done[i].isSpoiled() {
 					break
 				}
@@ -225,7 +226,7 @@ func (t *Table) runScenario(ctx context.Context, options player.Options, name st
 		return nil, err
 	}
 	report := t.rowReport(name)
-	result, err := player.Scenario(ctx, options, scenario, t.Variant)
+	result, err := storm.Scenario(ctx, options, scenario, t.Variant)
 	if err != nil {
 		return report, report.unlessInconclusive(ctx, err)
 	}

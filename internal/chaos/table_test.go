@@ -5,16 +5,15 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
 // rowWithoutFault returns the report of a row whose fault was not injected.
 func rowWithoutFault(t *testing.T, name string, handlersVisible bool) *Report {
 	t.Helper()
-	row, err := player.Row(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	row := rows.Named(rows.Of(queue.Protocol(), 2), name)
 	report := &Report{Result: reports.Result{Name: name}, window: name}
 	report.skipRow(row, &player.Round{HandlersVisible: handlersVisible})
 	return report

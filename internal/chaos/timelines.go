@@ -5,6 +5,7 @@ package chaos
 import (
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/reports"
 )
@@ -23,7 +24,7 @@ func (t *TableReport) withRuns(table crashtable.Table) reports.TestTable {
 // rowRun has a page if the service follows the protocol, and otherwise a timeline as text.
 func (r *Report) rowRun() reports.RowRun {
 	run := reports.RowRun{Window: r.window, Reproduce: r.Result.Reproduce}
-	failed := slices.IndexFunc(r.Result.Checks, isViolated)
+	failed := slices.IndexFunc(r.Result.Checks, check.IsViolated)
 	switch {
 	case len(r.Pages) > 0:
 		run.Page = r.Pages[0].file

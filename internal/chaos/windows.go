@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/reports"
 )
@@ -24,7 +25,7 @@ func (s *singles) windows() crashtable.Table {
 	table := crashtable.Table{Title: "service's commands", Key: windowsKey}
 	var windows []string
 	byWindow := map[string][]singleRun{}
-	columns := slices.Clone(s.service.collections)
+	columns := slices.Clone(s.service.Collections)
 	for _, run := range s.runs {
 		if byWindow[run.window] == nil {
 			windows = append(windows, run.window)
@@ -58,8 +59,8 @@ func (s *singles) windows() crashtable.Table {
 // withHarmed adds the collections that the checks name: a fault may lead to one that the runs
 // without faults lack.
 func withHarmed(collections []string, checks []reports.Check) []string {
-	for _, check := range checks {
-		if _, subject, ok := splitHarm(&check); ok && columnOf(subject, collections) == "" {
+	for _, c := range checks {
+		if _, subject, ok := check.SplitHarm(&c); ok && columnOf(subject, collections) == "" {
 			collections = append(collections, subject)
 		}
 	}
@@ -69,7 +70,7 @@ func withHarmed(collections []string, checks []reports.Check) []string {
 // columnOf returns the collection or the call that a subject belongs to, or "".
 func columnOf(subject string, columns []string) (column string) {
 	for _, each := range columns {
-		if isWithin(subject, each) && len(each) > len(column) {
+		if check.IsWithin(subject, each) && len(each) > len(column) {
 			column = each
 		}
 	}
@@ -82,11 +83,11 @@ func harmCell(column string, columns []string, runs []singleRun) crashtable.Cell
 	var labels []string
 	faultsOf := map[string][]string{}
 	for _, run := range runs {
-		for i, check := range slices.Concat(run.failed, run.accepted) {
-			label, subject, ok := splitHarm(&check)
+		for i, c := range slices.Concat(run.failed, run.accepted) {
+			label, subject, ok := check.SplitHarm(&c)
 			collection := columnOf(subject, columns)
 			if !ok {
-				label = keyOf(&check)
+				label = keyOf(&c)
 				collection = allElse
 			}
 			if collection != column {
@@ -96,8 +97,8 @@ func harmCell(column string, columns []string, runs []singleRun) crashtable.Cell
 			field := strings.Replace(strings.TrimPrefix(subject, column), ".", " ", 1)
 			if i < len(run.failed) {
 				label = strings.ToUpper(label) + field
-				cell.Invariant = cmp.Or(cell.Invariant, check.Title())
-				cell.What = cmp.Or(cell.What, check.Violations[0].What)
+				cell.Invariant = cmp.Or(cell.Invariant, c.Title())
+				cell.What = cmp.Or(cell.What, c.Violations[0].What)
 			} else {
 				label += field + "*"
 			}

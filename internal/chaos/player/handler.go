@@ -1,8 +1,8 @@
 package player
 
 // A service's handler is visible through one HTTP call. It posts its event to the address in
-// HandlerVariable, and fails if the answer does. The run is then the handler: it records the start,
-// the side effect and the end, and holds or fails the call as a script says.
+// history.HandlerVariable, and fails if the answer does. The run is then the handler: it records
+// the start, the side effect and the end, and holds or fails the call as a script says.
 
 import (
 	"context"
@@ -12,37 +12,34 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/enginejournal"
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// HandlerVariable is the environment variable with the address that a service's handlers call.
-const HandlerVariable = "FENCEPOST_HANDLER_URL"
-
-// handlerPath follows the address of an incarnation's reports.
+// handlerPath follows the address of a process's reports.
 const handlerPath = "/handler"
 
-// handlerCall names the call in a trace.
-const handlerCall = "POST " + HandlerVariable
-
-// postedEvent is what a handler posts. Both Pulse's event and engine.Event encode to it, since
+// PostedEvent is what a handler posts. Both Pulse's event and engine.Event encode to it, since
 // field names are matched without regard to case.
-type postedEvent struct {
+type PostedEvent struct {
 	ID, Topic, ConsumerGroup string
 	Attempt                  int64
 }
 
 // readPostedEvent needs only the ID and the topic of a foreign worker, and counts its attempts.
-func (r *record) readPostedEvent(request *http.Request) (event postedEvent, err error) {
+func (r *Run) readPostedEvent(request *http.Request) (event PostedEvent, err error) {
 	if err := json.NewDecoder(request.Body).Decode(&event); err != nil {
 		return event, err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.foreign != "" && event.ID != "" && event.Topic != "" {
-		r.handled[event.ID]++
-		event.Attempt = r.handled[event.ID]
+	if r.IsForeign() && event.ID != "" && event.Topic != "" {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.posts[event.ID]++
+		event.Attempt = r.posts[event.ID]
 		return event, nil
 	}
 	if event.ID == "" || event.Topic == "" || event.ConsumerGroup == "" || event.Attempt < 1 {
@@ -52,56 +49,22 @@ func (r *record) readPostedEvent(request *http.Request) (event postedEvent, err 
 	return event, nil
 }
 
-// script says what the handler does in the first attempt of an event. Later attempts succeed at
-// once. The zero value does so too.
-type script struct {
-	fails bool
-	// The call is held after the side effect, for hold and then for a number of leases.
-	hold   time.Duration
-	leases int
-	// untilLost holds the call, and stalled commands, until an attempt has been reaped.
-	untilLost bool
-	// failsTopic applies to every attempt. See failingTopic.
-	failsTopic bool
-}
-
-// backlogHold is long enough for handlers to overlap if their worker allows that.
-const backlogHold = 150 * time.Millisecond
-
-// randomScript is the script of a random run for the n-th call. It spares a service that has a
-// backlog: an ordered topic would otherwise never catch up.
-func randomScript(n int64, backlog int) script {
-	switch {
-	case backlog > 100:
-		return script{}
-	case backlog > 10:
-		return script{hold: backlogHold / 10}
-	case n%20 == 0:
-		return script{leases: 2}
-	}
-	return script{fails: n%5 == 0, hold: backlogHold}
-}
-
-// errHungUp ends a handler whose caller has stopped waiting for the answer.
-var errHungUp = errors.New("the handler stopped waiting for its call")
-
 // errEffectLost ends a handler whose side effect a fault has hit.
 var errEffectLost = errors.New("the request for the side effect, or its reply, was lost")
 
-// serveHandler answers a handler's call.
-func (r *run) serveHandler(w http.ResponseWriter, request *http.Request, l *incarnation) {
-	event, err := r.record.readPostedEvent(request)
+func (p *Process) serveHandler(w http.ResponseWriter, request *http.Request) {
+	r := p.run
+	event, err := r.readPostedEvent(request)
 	if err != nil {
-		if !l.isDead() && request.Context().Err() == nil {
-			r.fail(fmt.Errorf("%w: %s must post its event to %s as JSON, with id, topic, consumerGroup and attempt: %w",
-				ErrWorker, l.name, HandlerVariable, err))
+		if !p.IsDead() && request.Context().Err() == nil {
+			r.Fail(fmt.Errorf("%w: %s must post its event to %s as JSON, with id, topic, consumerGroup and attempt: %w",
+				rig.ErrWorker, p.Name, history.HandlerVariable, err))
 		}
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	r.activeFaults.Add(1) // a round must not end during a handler
-	defer r.activeFaults.Add(-1)
-	if err := r.handle(request.Context(), l, event); err != nil {
+	defer r.Disturb()() // a round must not end during a handler
+	if err := p.handle(request.Context(), event); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
@@ -109,75 +72,47 @@ func (r *run) serveHandler(w http.ResponseWriter, request *http.Request, l *inca
 }
 
 // handle plays one handler, and returns its error.
-func (r *run) handle(ctx context.Context, l *incarnation, event postedEvent) error {
-	n := r.handlerCalls.Add(1)
-	r.record.noteCaller(l, event.Topic)
-	task := fmt.Sprint("handler ", n)
+func (p *Process) handle(ctx context.Context, event PostedEvent) error {
+	r := p.run
+	r.Journal.NoteCaller(p.actor, event.Topic)
+	task := fmt.Sprint("handler ", r.handlerCalls.Add(1))
 	attempt := func(problem error) *journal.Attempt {
-		return &journal.Attempt{
-			Event: event.ID, Topic: event.Topic, Group: event.ConsumerGroup, Number: event.Attempt, Error: errorText(problem),
+		data := &journal.Attempt{Event: event.ID, Topic: event.Topic, Group: event.ConsumerGroup, Number: event.Attempt}
+		if problem != nil {
+			data.Error = problem.Error()
 		}
+		return data
 	}
-	do := r.scriptOf(n)
-	if do.failsTopic && r.record.failsCall(event.Topic, r.lease()) {
-		do = script{fails: true, hold: backlogHold}
-	} else if event.Attempt > 1 {
-		do = script{}
+	do := r.director.Script(event)
+	if !p.report(task, journal.HandlerStarted, protocol.HandlerStart, attempt(nil)) {
+		return enginejournal.ErrHungUp
 	}
-	defer r.record.noteActivity()
-	if !r.recordStep(l, task, journal.HandlerStarted, protocol.HandlerStart, attempt(nil)) {
-		return errHungUp
-	}
-	var problem error
-	step := &Step{Kind: Call, Name: handlerCall, Writes: true}
-	result := l.inExperiment(ctx, step, func() effect {
-		charge := &journal.Effect{Name: "charge", Key: event.ID, Number: event.Attempt}
-		step.Changes = !do.fails
-		l.trace(*step)
+	step := &history.Step{Kind: history.Call, Name: history.HandlerCall, Writes: true}
+	outcome := r.director.Around(ctx, &Op{Process: p, Step: step}, func() Outcome {
+		step.Changes = !do.Fails
+		p.record(*step)
 		switch {
-		case do.fails:
-			r.clock.Sleep(ctx, do.hold)
-			return refused
-		case !r.recordStep(l, task, journal.EffectPerformed, protocol.Effect, charge):
-			return lost
-		case do.untilLost:
-			r.awaitLostAttempt(ctx)
+		case do.Fails:
+			r.Clock.Sleep(ctx, do.Hold)
+			return Refused
+		case !p.report(task, journal.EffectPerformed, protocol.Effect, &journal.Effect{Name: "charge", Key: event.ID, Number: event.Attempt}):
+			return Lost
+		case do.UntilLost:
+			r.AwaitLostAttempt(ctx)
 		default:
-			r.clock.Sleep(ctx, do.hold+time.Duration(do.leases)*r.lease())
+			r.Clock.Sleep(ctx, do.Hold+time.Duration(do.Leases)*r.Lease())
 		}
-		return answered
+		return Answered
 	})
-	switch result {
-	case refused:
+	var problem error
+	switch {
+	case ctx.Err() != nil:
+		problem = enginejournal.ErrHungUp
+	case outcome == Refused:
 		problem = scenarios.ErrDeclined
-	case lost:
+	case outcome == Lost:
 		problem = errEffectLost
 	}
-	if ctx.Err() != nil {
-		problem = errHungUp
-	}
-	r.recordStep(l, task, journal.HandlerEnded, protocol.HandlerEnd, attempt(problem))
+	p.report(task, journal.HandlerEnded, protocol.HandlerEnd, attempt(problem))
 	return problem
-}
-
-func (r *run) scriptOf(call int64) script {
-	if trial := r.trial.Load(); trial != nil {
-		return trial.script
-	}
-	return randomScript(call, r.record.countUnsettled())
-}
-
-// awaitLostAttempt waits until an attempt of this round is recorded as worker_lost. It gives up if
-// the workers take far longer than a lease for that.
-func (r *run) awaitLostAttempt(ctx context.Context) {
-	deadline := r.clock.Now().Add(r.lease() + settleTime/2)
-	for ctx.Err() == nil && r.clock.Now().Before(deadline) && !r.record.hasLostAttempt() {
-		sleep(ctx, pollInterval)
-	}
-}
-
-func (r *record) hasLostAttempt() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.lostAttempt
 }

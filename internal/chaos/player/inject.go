@@ -4,260 +4,187 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// Restart is a fault of real runs only: a graceful shutdown and restart, as in a deployment.
-const Restart faults.Kind = "restart"
-
-// supportedKinds can be injected into real processes.
-var supportedKinds = []faults.Kind{
+// SupportedKinds can be injected into real processes.
+var SupportedKinds = []faults.Kind{
 	faults.Crash, faults.Freeze, faults.Stall, faults.LoseCall, faults.LoseReply, faults.Partition,
-	faults.LateCommand, faults.Conflict, faults.Failover, faults.Drop, Restart,
+	faults.LateCommand, faults.Conflict, faults.Failover, faults.Drop, history.Restart,
 }
 
-// faultQueue holds the faults of a run.
-type faultQueue struct {
-	mu       sync.Mutex
-	planned  faultspec.Matcher[faults.Fault]
-	anywhere bool // see allowAnyPoint
-	// See expectOne.
-	onlyOne, waitsForEvent bool
-}
+// RefusalSpan is the span of a refusal in the journal. The proxy refuses a single command.
+const RefusalSpan = time.Millisecond
 
-func (p *faultQueue) add(faults ...faults.Fault) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.anywhere = false
-	for _, f := range faults {
-		p.planned.Add(f, f.Occurrence, cmp.Or(f.Count, 1))
-	}
-}
+// Outcome is what faults do to an operation.
+type Outcome uint8
 
-// expectOne makes the next faults alternatives for the workers: the first that fires removes the
-// others. Unless armed is set, none fires before an event is published, since it would only hit an
-// idle poll.
-func (p *faultQueue) expectOne(armed bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.onlyOne = true
-	p.waitsForEvent = !armed
-}
-
-// arm lets the faults of expectOne fire, since the publisher has begun to write.
-func (p *faultQueue) arm() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.waitsForEvent = false
-}
-
-func isBefore(position faults.Position) bool { return position == faults.Before }
-func isAfter(position faults.Position) bool  { return position != faults.Before }
-func anyPosition(faults.Position) bool       { return true }
-
-// due counts a process's visit to a point, and returns the faults that fire there at the positions.
-func (p *faultQueue) due(process *process, point string, at func(faults.Position) bool) (due []faults.Fault) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.waitsForEvent || (p.onlyOne && process.name == publisher) {
-		return nil
-	}
-	matches := func(f *faults.Fault) bool {
-		if !at(f.Position) {
-			return false
-		}
-		if p.anywhere && process.name != publisher && slices.Contains(injectionPoints(f.Kind), point) {
-			f.Point = point
-		}
-		spared := process.neverKilled && (f.Kind == faults.Crash || f.Kind == Restart)
-		return f.Point == point && (f.Process == faults.AnyProcess || f.Process == process.name) && !spared
-	}
-	fired := p.planned.Due(matches)
-	for _, planned := range fired {
-		planned.Done, due = true, append(due, planned.Fault)
-	}
-	if p.onlyOne && len(fired) > 0 {
-		p.planned = fired
-	}
-	return due
-}
-
-// allowAnyPoint lets pending faults fire at the next eligible point of any worker, until the next
-// call of add.
-func (p *faultQueue) allowAnyPoint() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.anywhere = true
-}
-
-func (p *faultQueue) clear() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.planned = nil
-}
-
-func (p *faultQueue) remaining() []faults.Fault {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.planned.Pending()
-}
-
-// effect is what faults do to an operation.
-type effect uint8
-
+// The outcomes.
 const (
-	answered   effect = iota
-	lost              // the caller gets no reply
-	conflicted        // the operation fails without running, as a write conflict
-	refused           // likewise, for a missing permission
-	abandoned         // the operation runs after the caller has given up
+	Answered   Outcome = iota
+	Lost               // the caller gets no reply
+	Refused            // the operation fails without running, as for a missing permission
+	conflicted         // likewise, as a write conflict
+	abandoned          // the operation runs after the caller has given up
 )
 
 // withFaults runs the operation, injecting the faults that are due before and after it. hangUp
 // closes the caller's connection. In a trial, no fault follows an operation without effect.
-func (l *incarnation) withFaults(point string, task int, operation func() (effective bool), hangUp func()) effect {
-	result := answered
-	for _, fault := range l.run.faults.due(l.process, point, isBefore) {
-		if result == answered {
-			result = l.inject(fault, task, hangUp)
+func (p *Process) withFaults(point string, task int, operation func() (isEffective bool), hangUp func()) Outcome {
+	r, outcome := p.run, Answered
+	for _, fault := range r.Faults.due(p.Program, point, isBefore) {
+		if outcome == Answered {
+			outcome = p.inject(fault, task, hangUp)
 		}
 	}
 	switch {
-	case result != answered && result != abandoned:
-		return result
-	case result == answered && l.isDead():
-		return lost // the process died first
+	case outcome != Answered && outcome != abandoned:
+		return outcome
+	case outcome == Answered && p.IsDead():
+		return Lost // the process died first
 	}
-	effective := operation()
-	if effective || l.run.trial.Load() == nil {
-		for _, fault := range l.run.faults.due(l.process, point, isAfter) {
-			if l.inject(fault, task, hangUp) != answered {
-				return lost
+	isEffective := operation()
+	if isEffective || !r.options.HasTrials {
+		for _, fault := range r.Faults.due(p.Program, point, isAfter) {
+			if p.inject(fault, task, hangUp) != Answered {
+				return Lost
 			}
 		}
 	}
-	if result == abandoned || l.isDead() {
-		return lost
+	if outcome == abandoned || p.IsDead() {
+		return Lost
 	}
-	return answered
+	return Answered
+}
+
+// Inject injects a crash, a restart or a refusal that no plan lists.
+func (p *Process) Inject(kind faults.Kind, position faults.Position, point string) Outcome {
+	fault := faults.Fault{Kind: kind, Process: p.Name, Point: point, Position: position, Occurrence: 1}
+	switch kind {
+	case faults.Crash:
+		fault.Span = rows.RestartAfter
+	case faults.Refuse:
+		fault.Span = RefusalSpan
+	}
+	if point == history.HandlerCall {
+		fault.Point = protocol.Effect
+	}
+	return p.inject(fault, 0, func() {})
+}
+
+// RecordHold records a stall after a point, which the caller brings about.
+func (p *Process) RecordHold(point string) {
+	p.recordFault(faults.Fault{Kind: faults.Stall, Process: p.Name, Point: point, Position: faults.After, Occurrence: 1}, 0)
+}
+
+// RecordSkew records that the caller has moved the process's clock.
+func (p *Process) RecordSkew(point string, by time.Duration) {
+	p.recordFault(faults.Fault{Kind: faults.SetClock, Process: p.Name, Point: point, Position: faults.Before, Span: by}, 0)
+}
+
+func (p *Process) recordFault(fault faults.Fault, task int) *journal.Fault {
+	p.record(history.Step{Kind: history.Injection, Name: fmt.Sprintf("%s %s %s", fault.Kind, fault.Position, fault.Point)})
+	recorded := &journal.Fault{Fault: fault}
+	p.run.Journal.Injected(p.actor, task, recorded)
+	return recorded
 }
 
 // inject applies one fault. A crash after the reply is injected before its delivery, which is
 // equivalent: the process has not acted on the reply yet.
-func (l *incarnation) inject(fault faults.Fault, task int, hangUp func()) effect {
-	r, recorded := l.run, &journal.Fault{Fault: fault}
-	r.record.recordFault(l, task, recorded)
-	r.printFault(l.name, fault)
+func (p *Process) inject(fault faults.Fault, task int, hangUp func()) Outcome {
+	r, recorded := p.run, p.recordFault(fault, task)
+	r.printFault(p.Name, fault)
 	switch fault.Kind {
 	case faults.Crash:
-		l.kill(fault.Span)
-		return lost
+		p.Kill(fault.Span)
+		return Lost
 	case faults.Freeze:
-		if thawed := l.freeze(fault.Span); fault.Position == faults.Before {
+		thawed := p.freeze(fault.Span)
+		if fault.Position == faults.Before {
 			<-thawed // as if the process had not sent the request yet
 		}
 	case faults.Stall:
 		r.stall(recorded)
 	case faults.LoseCall, faults.LoseReply:
-		return lost
+		return Lost
 	case faults.Partition:
-		l.partition(fault.Span)
-		r.tasks.Go(func() { r.holdFault(fault.Span, func() {}) })
-		return lost
+		p.Partition(fault.Span)
+		r.Disturbing(func() { r.Delay(fault.Span) })
+		return Lost
 	case faults.LateCommand:
 		hangUp()
-		r.holdFault(fault.Span, func() {})
+		r.Delay(fault.Span)
 		return abandoned
 	case faults.Conflict:
 		return conflicted
 	case faults.Refuse:
-		return refused
-	case faults.Failover, killPrimary, pausePrimary:
-		l.failOver(recorded)
-	case Restart:
-		l.terminate(false)
+		return Refused
+	case faults.Failover, rig.KillPrimary, rig.PausePrimary:
+		p.failOver(recorded)
+	case history.Restart:
+		p.Terminate(false)
 	}
-	return answered
+	return Answered
 }
 
-func (r *record) recordFault(l *incarnation, task int, fault *journal.Fault) {
-	l.noteFault(fmt.Sprintf("%s %s %s", fault.Kind, fault.Position, fault.Point))
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.injected = append(r.injected, fault.Fault)
-	r.add(journal.Event{Kind: journal.FaultStruck, Process: l.index, Task: task, Data: fault})
+func (p *Process) freeze(span time.Duration) (thawed <-chan struct{}) {
+	r, done := p.run, make(chan struct{})
+	r.Journal.Emit(journal.ProcessFrozen, p.Index, &journal.Pause{Span: span})
+	p.Freeze()
+	r.Disturbing(func() {
+		defer close(done)
+		r.Delay(span)
+		if p.Thaw() {
+			r.Journal.Emit(journal.ProcessThawed, p.Index, nil)
+		}
+	})
+	return done
 }
 
-// recordHold records the stall of a handler, and of its worker's writes to the queue.
-func (l *incarnation) recordHold(point string) {
-	fault := faults.Fault{Kind: faults.Stall, Process: l.name, Point: point, Position: faults.After, Occurrence: 1}
-	l.run.record.recordFault(l, 0, &journal.Fault{Fault: fault})
-	l.remark("is held, and so are its writes to the queue")
-}
-
-// noteFault adds a fault to the trace, and remembers the first worker that has had one.
-func (l *incarnation) noteFault(text string) {
-	l.trace(Step{Kind: Injection, Name: text})
-	r := l.run.record
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.injectedAt = r.now()
-	if r.victim == nil && l.name != publisher {
-		r.victim = l.process
+// failOver takes the primary down. The invariants see a failover, whatever the cause, that lasts
+// until the replica set has recovered.
+func (p *Process) failOver(recorded *journal.Fault) {
+	r, fault := p.run, recorded.Fault
+	if fault.Kind != faults.Failover {
+		recorded = &journal.Fault{Fault: fault}
+		recorded.Kind = faults.Failover
+		r.Journal.Emit(journal.FaultStruck, p.Index, recorded)
 	}
+	r.FailOver(fault.Kind, fault.Span, func(took time.Duration) { r.Journal.SetSpan(recorded, max(fault.Span, took)) })
 }
 
 // stall holds a command for the fault's span. A stall without a span lasts until the lease that it
 // endangers is lost.
-func (r *run) stall(fault *journal.Fault) {
+func (r *Run) stall(fault *journal.Fault) {
 	if fault.Span > 0 {
-		r.holdFault(fault.Span, func() {})
+		r.Delay(fault.Span)
 		return
 	}
-	began := r.clock.Now()
-	r.awaitLostAttempt(r.context)
-	r.record.mu.Lock()
-	defer r.record.mu.Unlock()
-	fault.Span = r.since(began).Round(time.Millisecond)
+	began := r.Now()
+	r.AwaitLostAttempt(r.Context)
+	r.Journal.SetSpan(fault, r.Now()-began)
 }
 
-func (r *run) printFault(process string, fault faults.Fault) {
+// AwaitLostAttempt waits until an attempt of this round is recorded as worker_lost. It gives up if
+// the workers take far longer than a lease for that.
+func (r *Run) AwaitLostAttempt(ctx context.Context) {
+	deadline := r.Now() + r.Lease() + rig.SettleTime/2
+	for ctx.Err() == nil && r.Now() < deadline && !r.Journal.HasLostAttempt() {
+		rig.Sleep(ctx, rig.PollInterval)
+	}
+}
+
+func (r *Run) printFault(process string, fault faults.Fault) {
 	lasts := ""
 	if entry, _ := faults.Lookup(fault.Kind); fault.Span > 0 {
 		lasts = fmt.Sprintf(", %s %v", cmp.Or(entry.Span, "for"), fault.Span)
 	}
 	r.say(process, fmt.Sprintf("%s %s %s%s", fault.Kind, fault.Position, fault.Point, lasts))
-}
-
-func (r *run) say(process, what string) {
-	if r.options.Say == nil {
-		return
-	}
-	r.sayMu.Lock()
-	defer r.sayMu.Unlock()
-	fmt.Fprintf(r.options.Say, "%12s  %-10s  %s\n", journal.Clock(r.record.now()), process, what)
-}
-
-// holdFault waits for the span and then calls then. Meanwhile the fault counts as active, so the
-// run cannot settle.
-func (r *run) holdFault(span time.Duration, then func()) {
-	r.activeFaults.Add(1)
-	defer r.activeFaults.Add(-1)
-	r.clock.Sleep(r.context, span)
-	then()
-}
-
-func sleep(ctx context.Context, span time.Duration) {
-	timer := time.NewTimer(span)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

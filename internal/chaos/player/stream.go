@@ -6,75 +6,62 @@ package player
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
+	"github.com/fencepost-sim/fencepost/internal/chaos/mongocmd"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// withoutDropped returns a reply without the notifications that are due to be dropped, or nil if it
-// has none of those. Of a worker of the protocol, only the streams of its events are affected.
-func (l *incarnation) withoutDropped(reply bson.D) bson.D {
-	cursor, _ := document.Get(reply, "cursor").(bson.D)
+// passNotifications removes those from a reply that are due to be dropped. Of a worker of the
+// protocol, only the streams of its events are affected.
+func (p *Process) passNotifications(x *rig.Exchange) {
+	cursor, _ := document.Get(x.Reply, "cursor").(bson.D)
 	if !document.Has(cursor, "postBatchResumeToken") {
-		return nil
+		return
 	}
-	if kindOf(document.Text(cursor, "ns")) != "events" && !l.run.record.isForeign() {
-		return nil
+	p.run.noteResumeToken(document.Get(cursor, "postBatchResumeToken"))
+	if !strings.HasSuffix(document.Text(cursor, "ns"), ".events") && !p.run.IsForeign() {
+		return
 	}
-	l.watches.Store(true)
+	p.watches.Store(true)
 	for _, field := range []string{"firstBatch", "nextBatch"} {
 		batch, _ := document.Get(cursor, field).(bson.A)
-		kept := slices.DeleteFunc(slices.Clone(batch), l.dropIfDue)
-		if len(kept) < len(batch) {
-			return withPath(reply, []string{"cursor", field}, kept, false)
+		if kept := slices.DeleteFunc(slices.Clone(batch), p.dropIfDue); len(kept) < len(batch) {
+			x.SetReply(mongocmd.With(x.Reply, kept, "cursor", field))
 		}
 	}
-	return nil
 }
 
 // dropIfDue counts a notification, and records its loss if a fault is due.
-func (l *incarnation) dropIfDue(notification any) bool {
-	r := l.run
-	due := r.drops.due(l.process, "", anyPosition)
+func (p *Process) dropIfDue(notification any) bool {
+	r := p.run
+	change, _ := notification.(bson.D)
+	r.noteResumeToken(document.Get(change, "_id"))
+	due := r.Drops.due(p.Program, "", anyPosition)
 	if len(due) == 0 {
 		return false
 	}
-	change, _ := notification.(bson.D)
 	key, _ := document.Get(change, "documentKey").(bson.D)
 	obstacle := &journal.Obstacle{Key: fmt.Sprint(document.Get(key, "_id")), Fault: due[0]}
-	r.record.mu.Lock()
-	r.record.injected = append(r.record.injected, due[0])
-	r.record.add(journal.Event{Kind: journal.Withheld, Process: l.index, Data: obstacle})
-	r.record.mu.Unlock()
-	l.noteFault("drop a notification")
-	r.say(l.name, "drop the notification of event "+obstacle.Key)
+	r.Journal.Dropped(p.actor, obstacle)
+	p.record(history.Step{Kind: history.Injection, Name: "drop a notification"})
+	r.say(p.Name, "drop the notification of event "+obstacle.Key)
 	return true
 }
 
-// plan adds faults to the queue of their kind.
-func (r *run) plan(planned ...faults.Fault) {
-	for _, fault := range planned {
-		if fault.Kind == faults.Drop {
-			r.drops.add(fault)
-		} else {
-			r.faults.add(fault)
-		}
+func (r *Run) noteResumeToken(token any) {
+	if fields, ok := token.(bson.D); ok && r.options.HasTrials {
+		r.resumeTokens.Store(document.Text(fields, "_data"), true)
 	}
 }
 
-// awaitStreams waits until all workers are ready and have opened a change stream, since a
-// notification that nobody waits for cannot be dropped. Workers that only poll never open one.
-func (r *run) awaitStreams() error {
-	if err := r.awaitWorkers(); err != nil {
-		return err
-	}
-	isDeaf := func(p *process) bool {
-		l := p.alive(0)
-		return p.name != publisher && (l == nil || !l.watches.Load())
-	}
-	_, err := r.wait(pollingTime, func() bool { return !slices.ContainsFunc(r.processes, isDeaf) })
-	return err
+// IsResumeToken reports whether a change stream has given a process that text as its position.
+func (r *Run) IsResumeToken(text string) bool {
+	_, ok := r.resumeTokens.Load(text)
+	return ok
 }

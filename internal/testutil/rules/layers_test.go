@@ -50,6 +50,10 @@ var separate = map[string][]string{
 	"simtest/servicetest/internal/judge":  {"internal/core/world", "internal/core/journal"},
 	"simtest/servicetest/internal/player": {"simtest/servicetest/internal/judge", "simtest/servicetest/internal/rows"},
 
+	// What plans and judges a crash table runs nothing, and the rig knows no queue.
+	"internal/chaos/check": {"internal/chaos/rig", "internal/chaos/enginejournal"},
+	"internal/chaos/rig":   {"internal/chaos/queue", "internal/chaos/enginejournal"},
+
 	// The core imports no wing.
 	"internal/core": {"internal/tables", "internal/stress", "internal/enginetest", "simtest", "engine", "sim"},
 

@@ -116,7 +116,7 @@ func (r reader) skip(section string) step {
 }
 
 // repeatable has the flags whose key takes a list.
-var repeatable = []string{"worker", "publish", "queue", "known", "ignore", "url-env", "mock", "allow", "idempotency-header", "idempotency-field"}
+var repeatable = []string{"worker", "publish", "queue", "describe", "known", "ignore", "url-env", "mock", "allow", "idempotency-header", "idempotency-field"}
 
 // parseEntry passes the fields to a command as flags, and blames an error on the first field that
 // it mentions.
@@ -128,7 +128,7 @@ func parseEntry[T any](entry value, fields map[string]value, parse func([]string
 		if slices.Contains(repeatable, flag) {
 			values = fields[flag].items()
 		}
-		if flag == "mock" {
+		if flag == "mock" || flag == "describe" {
 			values = asAssignments(values)
 		}
 		for _, v := range values {

@@ -20,7 +20,7 @@ var sectionKeys = map[string][]string{
 	"table": {
 		"mongodb", "variant", "worker", "publish", "workers", "database", "uri-env", "concurrency",
 		"single-faults", "only", "publisher", "queue", "parallel", "known", "ignore", "url-env", "mock",
-		"allow", "idempotency-header", "idempotency-field", "unguarded", "real-time",
+		"allow", "idempotency-header", "idempotency-field", "unguarded", "real-time", "describe",
 	},
 	"scenarios": {"names", "variants", "runs", "seed", "schedule", "guard"},
 	"search":    {"strategy", "runs", "seed", "depth", "coverage", "exercised"},

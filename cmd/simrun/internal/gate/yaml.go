@@ -59,6 +59,7 @@ func adviceFor(text string, err error) string {
 }
 
 // asAssignments replaces each mapping among the values by a value KEY=VALUE for each of its keys.
+// A key with a list gets one for each item.
 func asAssignments(values []value) (all []value) {
 	for _, v := range values {
 		if v.node.Kind != yaml.MappingNode {
@@ -67,8 +68,14 @@ func asAssignments(values []value) (all []value) {
 		}
 		for pair := range slices.Chunk(v.node.Content, 2) {
 			assigned := v.child(pair[1], v.name+"."+pair[0].Value)
-			assigned.node = &yaml.Node{Kind: yaml.ScalarNode, Value: pair[0].Value + "=" + assigned.text()}
-			all = append(all, assigned)
+			items := assigned.items()
+			if len(items) == 0 { // an empty list says that there is none
+				items = []value{assigned}
+			}
+			for _, item := range items {
+				item.node = &yaml.Node{Kind: yaml.ScalarNode, Value: pair[0].Value + "=" + item.text()}
+				all = append(all, item)
+			}
 		}
 	}
 	return all

@@ -1,0 +1,110 @@
+package bench
+
+// The load of a trial: its events are published, and handled.
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
+	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
+)
+
+// loadUntilFault repeats the load of a trial until its fault has been injected, or its patience
+// has run out. It reports false if the events did not settle in time.
+func (b *Bench) loadUntilFault(trial *rows.Trial) (settled bool, err error) {
+	r := b.run
+	defer r.ClearFaults()
+	if b.service.Load != "" {
+		b.stage.Store(b.newStage(trial))
+		r.Publisher().Start()
+		if err := r.AwaitLoad(); err != nil {
+			return false, err
+		}
+		_, err := r.Wait(trial.Patience, r.Journal.HasInjected)
+		return true, err
+	}
+	for deadline := r.Now() + trial.Patience; ; {
+		settled, err := b.load(trial)
+		if err != nil || !settled || len(trial.Faults) == 0 || r.Journal.HasInjected() || r.Now() >= deadline {
+			return settled, err
+		}
+	}
+}
+
+// load publishes the events of a trial once, and waits for their effects.
+func (b *Bench) load(trial *rows.Trial) (settled bool, err error) {
+	r := b.run
+	if err := b.undoWrites(); err != nil {
+		return false, err
+	}
+	s := b.newStage(trial)
+	b.stage.Store(s)
+	if s.RefusesPolls {
+		if err := b.awaitRefusedPolls(s); err != nil {
+			return false, err
+		}
+	}
+	began, wasForeign := r.Now(), r.IsForeign()
+	b.log.noteStep(began)
+	if trial.Outage {
+		err = b.whileWorkersAreDown(b.publish)
+	} else {
+		err = b.publish()
+	}
+	if err != nil {
+		return false, err
+	}
+	if s.OnlyFor != "" {
+		if _, err := r.Wait(b.patience(), func() bool { return s.current().tookJob }); err != nil {
+			return false, err
+		}
+		s.update(func() { s.isOver = true })
+	}
+	if trial.OnTakeover != nil {
+		if err := b.awaitTakeover(trial.OnTakeover); err != nil {
+			return false, err
+		}
+	}
+	settled, err = r.AwaitSettled(r.RecoveryLimit(), r.Publisher().IsDone)
+	if err != nil || !settled || wasForeign != r.IsForeign() {
+		return settled, err
+	}
+	if err := r.Pause(trial.Lingers); err != nil {
+		return false, err
+	}
+	return b.awaitData(trial, began)
+}
+
+func (b *Bench) publish() error {
+	publisher := b.run.Publisher()
+	publisher.Start()
+	inTime, err := b.run.Wait(player.StartTime, publisher.IsDone)
+	if err != nil || inTime {
+		return err
+	}
+	cause := "it has written nothing"
+	if slices.ContainsFunc(b.log.soFar(), func(s history.Step) bool { return s.Process == history.Publisher && s.Changes }) {
+		cause = "it has written its jobs, so let it close its MongoDB client and end"
+	}
+	return fmt.Errorf("%w: the publisher has not exited within %v: %s%s", rig.ErrWorker, player.StartTime, cause, publisher.Stderr())
+}
+
+// whileWorkersAreDown shuts the workers down, calls do, and starts them again.
+func (b *Bench) whileWorkersAreDown(do func() error) error {
+	r := b.run
+	b.stopAll()
+	isRunning := func(worker *rig.Program) bool { return !worker.IsDone() }
+	if _, err := r.Wait(player.StartTime, func() bool { return !slices.ContainsFunc(r.Workers(), isRunning) }); err != nil {
+		return err
+	}
+	if err := do(); err != nil {
+		return err
+	}
+	for _, worker := range r.Workers() {
+		worker.Start()
+	}
+	return r.AwaitWorkers()
+}

@@ -1,0 +1,53 @@
+package check
+
+// The usual fix of each finding about a service.
+
+import (
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+)
+
+const fencedEnd = "a fenced end: let each claim store a new token, and put that token into the filter of every later write to the job"
+
+// fixes has them by a check's key, or by its harm to the data.
+var fixes = map[string]string{
+	Doubled: "an upsert by the job's ID, or one transaction for this write and the job's end",
+	Lost:    "end the job only after this write, and let every attempt make it, or put both into one transaction",
+	Undone:  "one transaction for the job's writes, or let every attempt repeat all of them",
+	Changed: "derive the value from the job and not from the attempt, or use one transaction for this write and the job's end",
+
+	Convergence:  "let a claim expire, and keep polling after an error",
+	Fencing:      fencedEnd,
+	"I3":         fencedEnd,
+	NextAttempt:  "claim a job with one findOneAndUpdate, whose filter says that the job is free or that its lease has expired",
+	AttemptLimit: "count an attempt in the claim, and check the limit there",
+}
+
+// FixOf takes the key of a check and its subject. It returns "" if no fix is known.
+func FixOf(key, subject string, run *history.Run, isForeign bool) string {
+	cause := causeOfRepeat(run.Data, subject)
+	switch {
+	case key == Doubled && run.Trace.FirstFault() < 0 && isForeign:
+		return fixes[NextAttempt]
+	case state.HostOf(subject) == "":
+		return fixes[key]
+	case key == Changed && relationOf(run.Data, subject, outbound.ReusedKey).Match != outbound.New:
+		return "send the same request in every attempt, without a time or the attempt's number, and give each different call its own key"
+	case key == Lost:
+		return "end the job only after the call has succeeded, and let every attempt make it"
+	case key == Doubled && cause.Match == outbound.ExpiredKey:
+		return "let the receiver drop a repeat by the job's ID. A lease and a backoff well below " + inWords(cause.Call.KeyWindow()) +
+			" help too, but not after a longer outage"
+	case cause.Match == outbound.OtherContent:
+		return "send the same body in every attempt: take a time or an ID from the job, and not from the attempt"
+	case cause.Match == outbound.FreshKey:
+		return "an idempotency key that stays the same across attempts, such as the job's ID. " +
+			"Each attempt has sent a new key, as an SDK does that draws its own"
+	case strings.HasPrefix(subject, state.AnyMail+" "):
+		return "SMTP has no idempotency key, so send through an API that has one, or record the mail before sending and accept a loss instead"
+	}
+	return "an idempotency key that stays the same across attempts, such as the job's ID"
+}

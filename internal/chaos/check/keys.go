@@ -1,0 +1,152 @@
+package check
+
+// What a provider's view of the calls adds to their comparison: why a repeat has had an effect, a
+// key that was refused, and a key that different jobs share.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
+	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
+	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
+	"github.com/fencepost-sim/fencepost/internal/core/outbound"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/reports"
+)
+
+// relationOf returns the last call with a name and one of the matches, of which it prefers the
+// earlier. Without any, the match is New.
+func relationOf(data history.Data, name string, matches ...outbound.Match) outbound.Relation {
+	for _, match := range matches {
+		for _, r := range slices.Backward(data.Relations) {
+			if r.Match == match && r.Name() == name {
+				return r
+			}
+		}
+	}
+	return outbound.Relation{}
+}
+
+// causeOfRepeat says why a doubled call was not taken for a repeat.
+func causeOfRepeat(data history.Data, name string) outbound.Relation {
+	return relationOf(data, name, outbound.ExpiredKey, outbound.OtherContent, outbound.FreshKey)
+}
+
+// withCauses adds that to each doubled call. The comparison leaves out times and IDs, which are
+// just what a provider stumbles over.
+func withCauses(harms []harm, data history.Data) []harm {
+	for i := range harms {
+		h := &harms[i]
+		switch r := causeOfRepeat(data, h.subject); {
+		case h.kind != Doubled:
+		case r.Match == outbound.ExpiredKey:
+			h.line += fmt.Sprintf(" with the same key after %v, but its provider remembers a key for only %s",
+				r.Call.At.Sub(r.Earlier.At).Round(time.Second), inWords(r.Call.KeyWindow()))
+		case r.Match == outbound.OtherContent:
+			h.addDifference(r)
+		}
+	}
+	return harms
+}
+
+func inWords(window time.Duration) string {
+	if window > time.Hour {
+		return fmt.Sprintf("%.0f hours", window.Hours())
+	}
+	return fmt.Sprintf("%.0f minutes", window.Minutes())
+}
+
+func (h *harm) addDifference(r outbound.Relation) {
+	const maxFields = 3
+	fields, diff := r.Difference()
+	if fields = slices.DeleteFunc(fields, func(field string) bool { return field == "" }); len(fields) > 0 {
+		h.line += "; the two differ in " + strings.Join(fields[:min(len(fields), maxFields)], ", ")
+	}
+	if len(diff) > 0 {
+		h.diff = diff[:min(len(diff), 2*maxFields)]
+	}
+}
+
+// refusals has a harm for each kind of call that its provider has refused because of its key.
+func refusals(data history.Data) (harms []harm) {
+	for _, r := range data.Relations {
+		name := r.Name()
+		if r.Match != outbound.ReusedKey || slices.ContainsFunc(harms, func(h harm) bool { return h.subject == name }) {
+			continue
+		}
+		h := harm{kind: Changed, source: name, subject: name}
+		h.line = name + " is refused, since an earlier call had its idempotency key, with another path or body"
+		h.addDifference(r)
+		harms = append(harms, h)
+	}
+	return harms
+}
+
+// checksOfRefusal judges a run in which a key was refused. Its job then fails in every attempt,
+// and all that follows from that has the same fix. What remains is an effect that the retry had
+// doubled before, and a write that the queue should have fenced.
+func checksOfRefusal(row string, run *history.Run, q *queue.Description, harms []harm) []reports.Check {
+	before := run.Trace[:run.Trace.FirstRefusal()]
+	retry := before[max(0, before.FirstFault()):]
+	harms = slices.DeleteFunc(harms, func(h harm) bool {
+		isCause := func(s history.Step) bool { return s.Changes && (s.Name == h.source || s.Collection == h.source) }
+		return h.kind != Doubled || q.Has(h.source) || !slices.ContainsFunc(retry, isCause)
+	})
+	checks := dataChecks(append(refusals(run.Data), harms...))
+	if row == rows.HeartbeatStall && !q.IsProtocol() && run.Trace.FirstFault() >= 0 {
+		if problem, _ := staleChange(run.Trace, q); problem != "" {
+			checks = append(checks, New(Fencing, problem))
+		}
+	}
+	return checks
+}
+
+// NeedSuccess has the further checks that a job cannot pass once its call is refused.
+var NeedSuccess = []string{"I1", "recovery in time", "as in the simulation", AttemptLimit}
+
+// TrustedHosts names those at which a key has made a repeat harmless, with a window that is short.
+func TrustedHosts(data history.Data) (hosts []string) {
+	for _, r := range data.Relations {
+		if r.Match != outbound.SameKey {
+			continue
+		}
+		host := state.HostOf(r.Name())
+		if window := r.Call.KeyWindow(); window < outbound.UsualKeyWindow {
+			host += " (for a retry within " + inWords(window) + ")"
+		}
+		hosts = append(hosts, host)
+	}
+	return hosts
+}
+
+// SeveralJobs is the load in which jobs can share a key.
+const SeveralJobs = 3
+
+// SharedKeys takes two runs without faults, of one job and of several. It names the calls that were
+// dropped because another job had used their key: fewer have had an effect than there are jobs, and
+// more were dropped than a single job drops of its own.
+func SharedKeys(one, several history.Data) (names []string) {
+	count := func(data history.Data) (effects, dropped map[string]int) {
+		effects, dropped = map[string]int{}, map[string]int{}
+		for _, r := range data.Relations {
+			if r.Match.HasEffect() {
+				effects[r.Name()]++
+			} else if r.Match == outbound.SameKey {
+				dropped[r.Name()]++
+			}
+		}
+		return effects, dropped
+	}
+	usualEffects, usualDropped := count(one)
+	effects, dropped := count(several)
+	for _, name := range slices.Sorted(maps.Keys(dropped)) {
+		if dropped[name] > usualDropped[name] && effects[name] < SeveralJobs*usualEffects[name] {
+			names = append(names, name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,181 @@
+package queue
+
+// The first thing that is known of a foreign queue is what its idle workers poll and change.
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Poll is a command that a worker may send again and again. The wait on a change stream has no
+// name.
+type Poll struct{ Name, Collection string }
+
+// repetition says how often, and from when to when, a command was sent, and how often it has
+// changed something.
+type repetition struct {
+	count, changes int
+	first, last    time.Duration
+}
+
+func (r repetition) interval() time.Duration {
+	return (r.last - r.first) / time.Duration(max(1, r.count-1))
+}
+
+// Traffic counts the commands of one process. The zero value is ready, and safe for concurrent use.
+type Traffic struct {
+	mu   sync.Mutex
+	sent map[Poll]repetition
+}
+
+// Note counts a command.
+func (t *Traffic) Note(command Poll, now time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.sent == nil {
+		t.sent = map[Poll]repetition{}
+	}
+	seen, ok := t.sent[command]
+	if !ok {
+		seen.first = now
+	}
+	seen.count++
+	seen.last = now
+	t.sent[command] = seen
+}
+
+// NoteChange counts the effect of a command that has been noted.
+func (t *Traffic) NoteChange(command Poll) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if seen, ok := t.sent[command]; ok {
+		seen.changes++
+		t.sent[command] = seen
+	}
+}
+
+// Forget makes the commands of a job count for nothing, once it is done.
+func (t *Traffic) Forget(now time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for command, seen := range t.sent {
+		t.sent[command] = repetition{count: 1, changes: min(1, seen.changes), first: now, last: seen.last}
+	}
+}
+
+func (t *Traffic) has(matches func(Poll, repetition) bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for command, seen := range t.sent {
+		if matches(command, seen) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsPolling reports whether the process has repeated a poll of the queue, or any command while
+// those are unknown.
+func (t *Traffic) IsPolling(d *Description) bool {
+	return t.has(func(command Poll, seen repetition) bool {
+		return seen.count > 1 && (d.idle == nil || slices.Contains(d.idle, command))
+	})
+}
+
+// IsStarting reports whether the process has just sent a command that idle workers do not repeat.
+func (t *Traffic) IsStarting(d *Description, now time.Duration) bool {
+	const recently = 600 * time.Millisecond
+	return t.has(func(command Poll, seen repetition) bool {
+		return !slices.Contains(d.idle, command) && now-seen.last < recently
+	})
+}
+
+// HasStoppedPolling reports whether one of the process's polls is long overdue.
+func (t *Traffic) HasStoppedPolling(d *Description, now time.Duration) bool {
+	return t.has(func(command Poll, seen repetition) bool {
+		return slices.Contains(d.idle, command) && seen.count > 1 && now-seen.last > max(d.Lease, 3*seen.interval())
+	})
+}
+
+// A worker is idle once it has sent no new command for PollingTime. A command that it has sent
+// minPolls times, over half of that time, is a poll. shortPollingTime is enough for a worker that
+// has changed nothing, and whose own publisher suggests a foreign queue: one that renews a lease
+// has written it at its start.
+const (
+	minPolls         = 3
+	PollingTime      = 5 * time.Second
+	shortPollingTime = time.Second
+)
+
+// The bounds of a skip of the clock. MaxSkip is below the timeouts of MongoDB's cursors and
+// sessions.
+const (
+	MinSkip = 25 * time.Millisecond
+	MaxSkip = 4 * time.Minute
+)
+
+// Routine has the polls of idle workers, and the writes that keep changing something.
+type Routine map[Poll]repetition
+
+// RoutineOf returns nil while a worker still starts, migrates or warms up.
+func RoutineOf(workers []*Traffic, now time.Duration, hasOwnPublisher bool) Routine {
+	hasChanged := func(t *Traffic) bool { return t.has(func(_ Poll, seen repetition) bool { return seen.changes > 0 }) }
+	window := PollingTime
+	if hasOwnPublisher && !slices.ContainsFunc(workers, hasChanged) {
+		window = shortPollingTime
+	}
+	routine := Routine{}
+	for _, t := range workers {
+		t.mu.Lock()
+		sent := maps.Clone(t.sent)
+		t.mu.Unlock()
+		if len(sent) == 0 {
+			return nil
+		}
+		for command, seen := range sent {
+			if now-seen.first < window {
+				return nil
+			}
+			isRepeated := seen.count >= minPolls || seen.changes > 1
+			if isRepeated && seen.last-seen.first >= window/2 && seen.changes >= routine[command].changes {
+				routine[command] = seen
+			}
+		}
+	}
+	return routine
+}
+
+// Collections lists those that the routine works on.
+func (r Routine) Collections() (names []string) {
+	for command := range r {
+		names = withOnce(names, command.Collection)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Describe returns the first description of a foreign queue, which has no life yet. The routine
+// must not be empty.
+func (r Routine) Describe(whyForeign string, given Corrections) *Description {
+	d := &Description{
+		Foreign: whyForeign, Given: given, Collections: r.Collections(), MaxSkip: MaxSkip,
+		polls: map[string]bool{}, background: map[string]bool{},
+	}
+	interval := 2 * time.Minute
+	for command, seen := range r {
+		d.idle = append(d.idle, command)
+		interval = min(interval, seen.interval())
+		if command.Name != "" {
+			d.polls[command.Name] = true
+		}
+		if seen.changes > 1 {
+			d.background[command.Name] = true
+			d.MaxSkip = min(d.MaxSkip, max(MinSkip, (seen.last-seen.first)/time.Duration(seen.changes)/2))
+			d.restless = withOnce(d.restless, command.Collection)
+		}
+	}
+	slices.Sort(d.restless)
+	return d.WithLease(max(AssumedLease, interval))
+}

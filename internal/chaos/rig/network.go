@@ -1,0 +1,196 @@
+package rig
+
+// Where the connections of a user's process go. The guard leads each to the rig's provider, unless
+// it is for the rig itself or for an allowed host.
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/fencepost-sim/fencepost/internal/backend/child"
+	"github.com/fencepost-sim/fencepost/internal/chaos/netguard"
+	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
+	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
+)
+
+// Network says where the connections of guarded programs go.
+type Network struct {
+	// Routes says how outside calls arrive, and who answers them.
+	Routes *provider.Routes
+	// Settings has the programs' commands and environment. A MongoDB that they name is out of
+	// bounds.
+	Settings []string
+	// URIVariable is the variable from which the programs read their connection string.
+	URIVariable string
+	// Unguarded accepts that direct connections may reach real servers.
+	Unguarded bool
+	// RecordsLoopback leads a worker's connections to this machine through the provider too.
+	RecordsLoopback bool
+}
+
+// startGuarded starts a process of the service, with an endpoint and a guard of its own.
+func (p *Process) startGuarded() (err error) {
+	r := p.rig
+	p.endpoint, err = r.Provider.Open(r.Context, provider.Caller{
+		Serve: p.Observer.Call, Local: p.localPort, IsWorker: !p.IsPublisher(),
+		Unreadable: func(err error) {
+			r.Fail(fmt.Errorf("%w: a call of %s cannot be recorded: %w; give its client a URL with --url-env NAME, or except the host with --allow HOST",
+				ErrInconclusive, p.Name, err))
+		},
+	})
+	if err != nil {
+		return err
+	}
+	p.Cmd.Env = append(p.Cmd.Env, p.endpoint.Environment...)
+	var rules []seccomp.Rule
+	if seccomp.Available() == nil {
+		rules = netguard.Policy{
+			Connect: p.route, Listen: p.listenAt, Resolver: r.Provider.ResolverAddress(),
+			Blind: func(err error) {
+				r.Fail(fmt.Errorf("%w: the connections of %s cannot be inspected, as when it becomes another user: %w; run it as the user of simrun",
+					ErrInconclusive, p.Name, err))
+			},
+		}.Rules()
+	}
+	if err = p.startGroup(rules); err != nil {
+		p.endpoint.Close()
+	}
+	return err
+}
+
+// startGroup starts the process under some rules, and on the rig's clock if that skips.
+func (p *Process) startGroup(rules []seccomp.Rule) error {
+	start := func() (err error) {
+		p.killGroup, err = child.StartGroup(p.Cmd)
+		return err
+	}
+	switch {
+	case p.rig.Skips():
+		return p.rig.Clock.Start(p.Cmd, start, rules...)
+	case len(rules) == 0:
+		return start()
+	}
+	_, err := seccomp.Start(p.Cmd, rules, start)
+	return err
+}
+
+// escapeError is for a process that has reached its proxy, although the guard has seen no
+// connection. A daemon has then started it, and nothing stops its calls.
+func (p *Process) escapeError() error {
+	if !p.IsGuarded || p.wasRouted.Load() || p.rig.options.Network.Unguarded {
+		return nil
+	}
+	return fmt.Errorf("%w: %s runs outside the process that simrun has started, as in a container, so its direct calls "+
+		"cannot be stopped; run simrun inside the container, or accept that with --unguarded", ErrWorker, p.Name)
+}
+
+const dnsPort = 53
+
+// route decides about a connection. A publisher, and a worker in a random run, may reach this
+// machine: nothing that they do there would be compared. They may not reach a MongoDB, which has
+// the user's data.
+func (p *Process) route(to netip.AddrPort) netip.AddrPort {
+	r := p.rig
+	p.wasRouted.Store(true)
+	host, port := r.Provider.NameOf(to.Addr()), strconv.Itoa(int(to.Port()))
+	if passedTo := p.endpoint.Passes(host, port); passedTo != "" {
+		_, port, _ = net.SplitHostPort(passedTo) // it has both
+		actual, _ := strconv.Atoi(port)
+		return netip.AddrPortFrom(to.Addr(), uint16(actual))
+	}
+	if isMongoPort(to.Port(), append(slices.Clip(r.options.Network.Settings), r.options.URI)) {
+		r.Fail(fmt.Errorf("%w: %s connects to the MongoDB at %s, which may hold your data, so that was refused; "+
+			"it must read its connection string from %s, or from the variable that you name with --uri-env NAME",
+			ErrInconclusive, p.Name, net.JoinHostPort(host, port), r.options.Network.URIVariable))
+		return netip.AddrPort{}
+	}
+	isCompared := !p.IsPublisher() && r.options.Network.RecordsLoopback
+	isLoopback := to.Addr().IsLoopback() && host == to.Addr().String()
+	if to.Port() == dnsPort || (isLoopback && !isCompared) {
+		return to
+	}
+	at, err := p.endpoint.Redirect(to)
+	r.Fail(err)
+	return at
+}
+
+// localPort implements provider.Caller.Local. A process's own server comes before another's.
+func (p *Process) localPort(port uint16) (actual uint16, isOwn bool) {
+	suffix := fmt.Sprint(":", port)
+	if strings.HasSuffix(p.proxy.Addr().String(), suffix) || strings.HasSuffix(p.rig.reports, suffix) {
+		return port, true
+	}
+	listeners.mu.Lock()
+	defer listeners.mu.Unlock()
+	for _, each := range listeners.all {
+		isCandidate := each.owner == p || (each.owner.rig == p.rig && p.IsPublisher() && !isOwn)
+		if isCandidate && (each.asked == port || each.actual == port) {
+			actual = each.actual
+			isOwn = true
+		}
+	}
+	return actual, isOwn
+}
+
+// listeners has the fixed ports on which the processes of all rigs listen.
+var listeners struct {
+	mu  sync.Mutex
+	all []listener
+}
+
+type listener struct {
+	owner         *Process
+	asked, actual uint16
+}
+
+// listenAt gives a process a free port in place of one that is taken, so that workers with a fixed
+// port, as for a health check, run side by side.
+func (p *Process) listenAt(at netip.AddrPort) netip.AddrPort {
+	listeners.mu.Lock()
+	defer listeners.mu.Unlock()
+	isTaken := false
+	for _, each := range listeners.all {
+		if each.owner == p && (each.asked == at.Port() || each.actual == at.Port()) { // its second address
+			return netip.AddrPortFrom(at.Addr(), each.actual)
+		}
+		isTaken = isTaken || each.actual == at.Port()
+	}
+	actual := at.Port()
+	if isTaken {
+		free, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return at
+		}
+		defer free.Close()
+		actual = uint16(free.Addr().(*net.TCPAddr).Port)
+	}
+	listeners.all = append(listeners.all, listener{p, at.Port(), actual})
+	return netip.AddrPortFrom(at.Addr(), actual)
+}
+
+// releasePorts is for a process that has exited.
+func (p *Process) releasePorts() {
+	listeners.mu.Lock()
+	defer listeners.mu.Unlock()
+	listeners.all = slices.DeleteFunc(listeners.all, func(each listener) bool { return each.owner == p })
+}
+
+// mongoHosts matches a connection string, with its hosts in the first group.
+var mongoHosts = regexp.MustCompile(`mongodb://(?:[^\s/]*@)?([^\s/?"']+)`)
+
+// isMongoPort reports whether a port is one of MongoDB's defaults, or that of a connection string
+// in one of the texts. A connection shows no host name, so only the port is compared.
+func isMongoPort(port uint16, texts []string) bool {
+	for _, match := range mongoHosts.FindAllStringSubmatch(strings.Join(texts, " "), -1) {
+		if strings.Contains(match[1]+",", fmt.Sprintf(":%d,", port)) {
+			return true
+		}
+	}
+	return port >= 27017 && port <= 27019
+}
