@@ -56,11 +56,14 @@
 //
 // # What is compared
 //
-//   - SQL schemas: columns, indexes and constraints. If those match, then also PostgreSQL's
-//     sequences (without their values), defaults, triggers, functions, views, enum labels, policies
-//     and extensions, and MySQL's table options, views, triggers, routines and events. Privileges,
-//     comments, partitions and other types are left out. SQLite's user_version counts, but not a
-//     full-text index with external content.
+//   - Schemas: columns, indexes and constraints. If those match, then also every other object in
+//     PostgreSQL's catalogue, with its owner, privileges and comment, and its roles and large
+//     objects. A rare kind, such as a cast or a composite type, counts only by its name. A sequence
+//     must not fall behind its column, unless it does so in the reference. MySQL's table options,
+//     views, triggers, routines and events count, and the options of MongoDB's collections.
+//     SQLite's user_version counts, but not a full-text index with external content.
+//   - Kafka: the key, value and headers of each record, and the order of those with one key. In a
+//     topic with transactions, a stored offset counts as an ID.
 //   - Redis: a key with a TTL of over an hour, and its expiry, unless the key looks like a cache, a
 //     lock or a rate limit. A surplus key that expires is only listed. A key looks like a cache by
 //     its name, or if a read or a miss fills it. A TTL with jitter cannot be compared, and is named
@@ -71,25 +74,29 @@
 //     is compared unless its name or its first line looks like a log's. A file that is opened with
 //     O_RDWR and then locked, resized or written out of sequence marks its folder as a database,
 //     which is not compared.
-//   - JSON arrays: their order, if all references agree on it.
+//   - JSON arrays: their order, if all references agree on it. An empty one is not null.
 //   - Outside calls: a call may move its credentials from a header into its body, as x/oauth2 does
 //     after a refusal.
-//   - Random values: one that a step replaces, such as a password's hash, must not keep its old
-//     value. Whether the new one is right shows only if the flow uses it.
+//   - Random values and times: one that a step replaces, such as a password's hash, must not keep
+//     its old value. Whether the new one is right shows only if the flow uses it. IDs of at least
+//     five characters must be distinct if they are in every reference.
 //   - References: an ID or a file name in a record or an answer must refer to something that is
 //     stored. An ID in an answer cannot be compared if it is stored nowhere after a retry, since
 //     the record may have the ID of another try.
 //   - Answers: their first 256 KB, in which words with digits are masked unless the body is JSON.
-//     The answers to reads count only in races and with a cold cache. An error that a retry
-//     overcomes counts if it still comes 90 s after a failed call. A field that a fault has changed
-//     cannot be compared if it is named like a measure, if a repeat changes it too, or if the
-//     answer may report something unusual by its status or by a field such as warning.
+//     The answers to reads count only in races, in deploys and with a cold cache. An error that a
+//     retry overcomes counts if it still comes 90 s after a failed call. After a fault, a field is
+//     wrong if it is gone or empty, or if its number has changed by more than tries or time
+//     explain. In a late answer, only a fall to 0 shows that. Any other change cannot be compared,
+//     nor can the rest of an answer that has other words, another flag or another status.
 //
-// A repeated row in a table such as audit or history is only a minor finding, and so is a field
-// such as attempts or last_error that has grown. The finding prints its ignore line.
+// A count that has risen by one for each further try is only a minor finding if the step does other
+// work too, and so is a field that only a failed try fills in. Under an idempotency key, a repeated
+// row is minor if a plain repeat adds it while it skips other work, as with a log of requests.
 //
 // In the row "without a retry", no table may end with fewer records, and no file with fewer bytes,
-// than it has both before and after the step.
+// than it has both before and after the step. Nor may an earlier record get the time that the step
+// sets in it, while the records that the step adds to that table are missing.
 //
 // A restart of idle programs that only adds records is a minor finding. It is important if it
 // deletes data, or overwrites what Setup or a step has written.

@@ -227,7 +227,7 @@ func TestAnswerThatMaySayWhatWentWrongIsNamed(t *testing.T) {
 	}
 }
 
-func TestStoredMeasureIsBookkeepingOnlyIfItHasGrown(t *testing.T) {
+func TestStoredMeasureIsBookkeepingOnlyIfTheReferenceLacksIt(t *testing.T) {
 	storing := func(field string, usual, afterError any) opener {
 		return onRedisFlow(func(db *redis.Client, _ string) error {
 			value := usual
@@ -238,7 +238,9 @@ func TestStoredMeasureIsBookkeepingOnlyIfItHasGrown(t *testing.T) {
 		}, "/import")
 	}
 	timed := storing("took_ms", 0, 200)
-	mustContain(t, printed(t, failedCalls, timed), "left behind", "ignore redis:import.took_ms")
+	if text := printed(t, failedCalls, timed); !strings.Contains(text, "left behind") || strings.Contains(text, "ignore redis") {
+		t.Error(text)
+	}
 	wantPass(t, failedCalls, ignoring(timed, "redis:import.took_ms"), "")
 	for _, open := range []opener{storing("duration", 720, 0), storing("duration", "2h", "1h"), storing("entries", 2, 5)} {
 		if found := wantFindings(t, failedCalls, open, "POST /import changes redis:import"); found[0].Severity != "told success" {
@@ -298,7 +300,7 @@ func TestLastAnswerAfterAFaultIsCompared(t *testing.T) {
 	}}.open, "")
 }
 
-func TestAnswerIsComparedAlthoughPartOfAWordLooksLikeAnExemptName(t *testing.T) {
+func TestAnswerIsComparedWhateverItsFieldIsCalled(t *testing.T) {
 	answering := func(field string) opener {
 		return flowing{flow: posting("/quote"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
 			value := 4999
@@ -308,13 +310,9 @@ func TestAnswerIsComparedAlthoughPartOfAWordLooksLikeAnExemptName(t *testing.T) 
 			return fmt.Sprintf(`{%q: %d}`, field, value), db.SAdd(ctx, "quotes", "ada").Err()
 		}}.open
 	}
-	for _, field := range []string{"settled_cents", "entries", "spending"} {
+	for _, field := range []string{"cents", "mailsSent", "cacheTTL", "duration"} {
 		wantFindings(t, failedCalls, answering(field), "POST /quote is answered with another body."+field)
 	}
-	for _, field := range []string{"mailsSent", "cacheTTL", "max_retries", "duration"} {
-		wantPass(t, failedCalls, answering(field), "POST /quote.body."+field)
-	}
-	wantPass(t, failedCalls, ignoring(answering("duration"), "*.duration"), "")
 }
 
 func TestAnswerThatDiffersBetweenTheReferencesIsNamed(t *testing.T) {
@@ -327,7 +325,7 @@ func TestAnswerThatDiffersBetweenTheReferencesIsNamed(t *testing.T) {
 }
 
 func TestTimeThatIsLeftMayDifferInAnAnswer(t *testing.T) {
-	for _, field := range []string{"seconds_left", "expiresIn"} {
+	for _, field := range []string{"seconds_left", "n"} {
 		wantPass(t, simtest.Options{}, flowing{flow: posting("/hold"), serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
 			if err := db.SetNX(ctx, "seat", "ada", 24*time.Hour).Err(); err != nil {
 				return "", err

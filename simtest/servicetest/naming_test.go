@@ -71,26 +71,29 @@ func TestCommandTellsARarerCauseFromTheRace(t *testing.T) {
 	mustContain(t, answered(t, options, twin(true)), "gone: "+name, "beside it: POST /comment repeats redis:pages (at least once, unknown result of redis)")
 }
 
-func TestCounterOfRetriesIsMinorButABalanceIsNot(t *testing.T) {
-	counting := func(field string) opener {
+func TestCounterOfRetriesIsMinorButAnAmountIsNot(t *testing.T) {
+	counting := func(field string, step int) opener {
 		return flowing{
 			flow: posting("/jobs"), every: 2 * time.Second,
 			serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
-				return "", do(db, "eval", "return redis.call('exists', 'job') == 0 and redis.call('hset', 'job', 'status', 'due', ARGV[1], 0) or 0", 0, field).Err()
+				return "", do(db, "eval", "return redis.call('exists', 'job') == 0 and redis.call('hset', 'job', 'status', 'due', ARGV[1], 1) or 0", 0, field).Err()
 			},
 			poll: func(ctx context.Context, db *redis.Client) {
 				if db.HGet(ctx, "job", "status").Val() == "due" && do(db, "hset", "job", "status", "done").Err() != nil {
-					do(db, "hincrby", "job", field, 1)
+					do(db, "hincrby", "job", field, step)
 				}
 			},
 		}.open
 	}
 	options := likely(faults.LoseCall)
-	mustShow(t, printed(t, options, counting("retry_count")), "class left behind: …\nharmless? ignore redis:job.retry_count")
-	wantFindings(t, options, changed(counting("retry_count"), func(s *servicetest.Service) { s.Ignore = []string{"redis:job.retry_count"} }))
-	if found := findingsOf(t, options, counting("balance"))[0]; found.IsMinor || found.Ignore != nil {
-		t.Error(found.Story())
+	for _, field := range []string{"retry_count", "balance"} {
+		for step, class := range map[int]string{1: "left behind", 45: "told success"} {
+			if found := findingsOf(t, options, counting(field, step))[0]; found.Severity != class || found.Ignore != nil {
+				t.Error(found.Story())
+			}
+		}
 	}
+	wantFindings(t, options, ignoring(counting("retry_count", 1), "redis:job.retry_count"))
 }
 
 // The retry after a refused mail has made more writes to the job than usual, yet the last is lost.

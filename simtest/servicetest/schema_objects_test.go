@@ -14,6 +14,7 @@ import (
 )
 
 const objectsSchema = `create table visits (n int unique); create type mood as enum ('ok');
+	create role guest; create role staff; create table events (day int) partition by list (day);
 	create function audit() returns trigger language plpgsql as 'begin return new; end'`
 
 // afterInterruptedMigration crashes at the first "create", and returns the outcome, or "".
@@ -46,6 +47,11 @@ func TestMigrationLosesAnObjectOfTheSchema(t *testing.T) {
 		{"label", "alter type mood add value 'sad'"},
 		{"policy", "create policy own on orders using (ref = current_user)"},
 		{"row_security", "alter table orders enable row level security"},
+		{"privilege", "grant update (ref) on orders to guest"},
+		{"membership", "grant staff to guest"},
+		{"partition", "create table monday partition of events for values in (1)"},
+		{"comment", "comment on table orders is 'open'"},
+		{"type", "create type pair as (a int, b int)"},
 	} {
 		t.Run(c.object, func(t *testing.T) {
 			got := afterInterruptedMigration(t, server, firstMigration, c.statement)

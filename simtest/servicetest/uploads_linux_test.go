@@ -177,7 +177,7 @@ func TestAFolderIsComparedAlthoughAFileIsOpenedForUpdates(t *testing.T) {
 	}
 }
 
-func TestPartOfABodyInALogIsOnlyListed(t *testing.T) {
+func TestPartOfABodyThatMayBeInALogIsNamed(t *testing.T) {
 	storing := func(checksError bool) opener {
 		return uploading(onRedis(func(db *redis.Client, r *http.Request) error {
 			content, readErr := io.ReadAll(r.Body)
@@ -192,7 +192,8 @@ func TestPartOfABodyInALogIsOnlyListed(t *testing.T) {
 	}
 	const name = "PUT /report stores a part of its body in redis:requests"
 	wantFindings(t, likely(), storing(false), name)
-	mustContain(t, printed(t, likely(), storing(true)), "0 findings", "no finding, but a broken upload can leave a part of its body in")
+	wantPass(t, likely(), storing(true), "redis:requests")
+	wantPass(t, likely(), ignoring(storing(true), "redis:requests"), "")
 }
 
 func TestTheAnswerShowsWhetherAStepWithOnlyALogHasNoticedABrokenBody(t *testing.T) {
@@ -206,7 +207,8 @@ func TestTheAnswerShowsWhetherAStepWithOnlyALogHasNoticedABrokenBody(t *testing.
 		}), "text/plain", uploaded)
 	}
 	wantFirst(t, likely(), storing(false), "PUT /report stores a part of its body in redis:requests", "stuck")
-	mustContain(t, printed(t, likely(), storing(true)), "0 findings", "no finding, but a broken upload can leave a part of its body in")
+	wantPass(t, likely(), storing(true), "redis:requests")
+	wantPass(t, likely(), ignoring(storing(true), "redis:requests"), "")
 }
 
 func TestFilesOfAProcessOutsideTheServiceAreOnlyNamed(t *testing.T) {

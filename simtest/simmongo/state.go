@@ -30,6 +30,13 @@ func (w *run) Records() (records []state.Record, err error) {
 				records = append(records, record)
 			}
 			records = append(records, w.listIndexes(database, collection, source)...)
+			if options := w.sim.Model().CollectionOptions(database, collection); len(options) > 0 {
+				record := state.New(state.Definition, state.Schema)
+				record.Set(state.ObjectField, "options")
+				record.Set("object_name", source)
+				record.Set("object_text", fmt.Sprint(options))
+				records = append(records, record)
+			}
 			if len(records) > state.MaxRecords {
 				return nil, state.ErrTooLarge
 			}

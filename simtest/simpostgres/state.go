@@ -4,6 +4,7 @@ package simpostgres
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
@@ -50,19 +51,23 @@ func (s *schema) read(query querier) (records []state.Record, err error) {
 	if err != nil || len(relations) == 0 {
 		return nil, err
 	}
-	blanks := []state.Record{{Kind: state.Definition, Source: state.Schema}}
-	texts := make([][]string, 1+len(relations)) // for each of blanks
-	var selects []string
+	definition := state.New(state.Definition, state.Schema)
+	blanks := []state.Record{definition, definition, {Kind: state.Lag}}
+	texts := make([][]string, len(blanks)+len(relations)) // for each of blanks
+	selects := []string{
+		"select '1', d from information_schema.fencepost_globals() d",
+		"select '2', d from information_schema.fencepost_lags() d",
+	}
 	version := relations[0][2]
 	if version != "0" && version == s.version {
 		texts[0] = s.definitions
 	} else {
 		selects = append(selects, "select '0', d from information_schema.fencepost_definitions() d")
 	}
-	for i, r := range relations {
+	for _, r := range relations {
 		name := r[0]
+		selects = append(selects, fmt.Sprintf("select '%d', to_json(r.*)::text from %s r", len(blanks), name))
 		blanks = append(blanks, state.Record{Kind: state.Row, Source: name})
-		selects = append(selects, fmt.Sprintf("select '%d', to_json(r.*)::text from %s r", 1+i, name))
 	}
 	rows, err := query(fmt.Sprint(strings.Join(selects, " union all "), " limit ", state.MaxRecords+1))
 	if err != nil {
@@ -75,12 +80,23 @@ func (s *schema) read(query querier) (records []state.Record, err error) {
 	*s = schema{version, texts[0]}
 	for i, blank := range blanks {
 		for _, text := range texts[i] {
-			record := blank
-			record.Set("", text)
-			records = append(records, record)
+			records = append(records, filled(blank, text))
 		}
 	}
 	return records, nil
+}
+
+// filled returns a record with its text. That of a state.Lag has a table and a column.
+func filled(record state.Record, text string) state.Record {
+	if record.Kind != state.Lag {
+		record.Set("", text)
+		return record
+	}
+	var names [2]string
+	_ = json.Unmarshal([]byte(text), &names) // it is our own array
+	record.Source = names[0]
+	record.Set(names[1], "")
+	return record
 }
 
 func (db *Database) query(ctx context.Context, sql string) (all [][]string, err error) {

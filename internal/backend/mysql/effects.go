@@ -24,7 +24,9 @@ type effects struct {
 	setsGlobals bool
 	// isIrreversible says that only a new server undoes it.
 	isIrreversible bool
-	unreplayed     []string
+	// grants says that it gives or takes a privilege.
+	grants     bool
+	unreplayed []string
 }
 
 func newEffects() effects { return effects{mentioned: names{}, written: names{}, redefined: names{}} }
@@ -53,6 +55,7 @@ func effectsOf(sql string) effects {
 func (e *effects) addKeyword(before string, tokens []token) {
 	word := tokens[0].word
 	next := wordAt(tokens, 1)
+	e.grants = e.grants || (before == ";" && isOneOf(word, "grant", "revoke"))
 	switch word {
 	case "insert", "replace", "update", "delete", "load":
 		isFunction := next == "(" && word != "update"

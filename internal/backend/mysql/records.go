@@ -41,6 +41,15 @@ func (s *store) list() (records []state.Record, err error) {
 	return records, nil
 }
 
+// unlisted implements state.Store.Unlisted. A reset does not undo a GRANT, so the server's
+// privileges depend on earlier runs.
+func (s *store) unlisted() []string {
+	if s.hasGranted {
+		return []string{s.sourcePrefix + "privileges"}
+	}
+	return nil
+}
+
 func (s *server) rowsOf(table *object) ([]string, error) {
 	initial, ok := s.image.contents[table.key]
 	if ok && !s.changes.written[table.word] && !s.changes.redefines(table) {

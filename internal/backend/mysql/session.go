@@ -93,6 +93,7 @@ func (c *session) run(r *request, refused bool) {
 		}
 		c.transaction.use(r.op.Access)
 		c.noteLocks(r)
+		c.store.hasGranted = c.store.hasGranted || r.statement.effects.grants
 		if c.noteRowLocks(r) {
 			r.op.Does |= operation.MayDeadlock
 			_, r.isVictim = c.client.Injected(faults.Deadlock)

@@ -28,6 +28,8 @@ type store struct {
 	refusals []string
 	// sourcePrefix tells the tables of a second server apart.
 	sourcePrefix string
+	// hasGranted says that a client has sent GRANT or REVOKE.
+	hasGranted bool
 }
 
 // Attach adds a server with the initial data to a world.
@@ -49,7 +51,7 @@ func (c *Cluster) Attach(w backend.World) (dial func() net.Conn, err error) {
 	s.report(s.image.unreplayed...)
 	// The maps that these make must not draw the run's random numbers.
 	earlier := w.Lists(state.Store{
-		Name: title + address, Held: s.held, Waits: s.waits,
+		Name: title + address, Held: s.held, Waits: s.waits, Unlisted: s.unlisted,
 		List: func() (records []state.Record, err error) {
 			hooks.Runtime.Outside(func() { records, err = s.list() })
 			return records, err

@@ -75,6 +75,7 @@ const forgetInitialSQL = `drop event trigger if exists fencepost_create; drop ev
 			union all
 			select (pg_identify_object(tableoid, oid, 0)).* from pg_proc
 			where pronamespace = 'information_schema'::regnamespace and proname ~ '^fencepost_'
+			order by 1 -- so that each is identified before a cascade drops it
 		loop
 			execute format('drop %s if exists %s cascade', object.type, object.identity);
 		end loop;

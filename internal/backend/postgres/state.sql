@@ -6,15 +6,63 @@ select oid, oid::regclass::text as name from pg_class
 where oid >= 16384 and relkind in ('r', 'p', 'm') and relpersistence <> 't' and not relispartition
 	and relnamespace <> 'information_schema'::regnamespace;
 
--- The objects of state.ObjectField. An extension stands for its functions. The value of a sequence
--- is left out, since a rollback leaves a gap.
+-- Every object of the user's, from the catalogue of dependencies. An extension stands for its
+-- members, and an object for its parts, such as the type of a table's rows.
+create view information_schema.fencepost_catalogued as
+select classid, objid, type, identity
+from (
+	select classid, objid from pg_depend where objid >= 16384 and objsubid = 0
+	group by classid, objid having not bool_or(deptype in ('i', 'e', 'P', 'S'))
+	union select tableoid, oid from pg_namespace where oid >= 16384
+	union select tableoid, oid from pg_publication
+	union select tableoid, oid from pg_foreign_data_wrapper
+) o, pg_identify_object(classid, objid, 0)
+where identity !~ '(^|[ .])(pg_|information_schema\.|fencepost_)';
+
+-- The owner and the privileges of each object, unless they are those of a new one.
+create view information_schema.fencepost_privileges (name, definition) as
+select (pg_identify_object(classid, objid, part)).identity, format('owned by %s, with %s', owner::regrole, granted)
+from (
+	select tableoid, oid, 0, relowner, relacl, case relkind when 'S' then 's' else 'r' end from pg_class
+	where relkind not in ('i', 'I', 't') and oid in (select objid from information_schema.fencepost_catalogued)
+	union all select c.tableoid, c.oid, attnum, relowner, attacl, 'c' from pg_attribute join pg_class c on c.oid = attrelid
+	where attacl is not null and not attisdropped and c.oid >= 16384
+	union all select tableoid, oid, 0, proowner, proacl, 'f' from pg_proc where oid in (select objid from information_schema.fencepost_catalogued)
+	union all select tableoid, oid, 0, typowner, typacl, 'T' from pg_type where oid in (select objid from information_schema.fencepost_catalogued)
+	union all select tableoid, oid, 0, nspowner, nspacl, 'n' from pg_namespace where nspname !~ '^(pg_|information_schema$)'
+	union all select tableoid, oid, 0, defaclrole, defaclacl, 'c' from pg_default_acl
+) o (classid, objid, part, owner, acl, kind),
+	lateral (select array(select a::text from unnest(coalesce(acl, acldefault(kind::"char", owner))) a order by 1) as granted) g
+where owner::regrole::text <> 'postgres' or granted <> array(select a::text from unnest(acldefault(kind::"char", owner)) a order by 1);
+
+-- The objects of state.ObjectField. The value of a sequence is left out, since a rollback leaves a
+-- gap. A kind without a query of its own is listed by its name.
 create view information_schema.fencepost_own_objects (kind, name, definition) as
 with tables as (
 	select oid, oid::regclass::text as name, relkind, relrowsecurity, relforcerowsecurity from pg_class
 	where oid >= 16384 and relkind in ('r', 'p', 'm', 'v', 'S') and relpersistence <> 't' and not relispartition
 		and relnamespace <> 'information_schema'::regnamespace
 )
-select 'sequence', name, '' from tables where relkind = 'S'
+select 'sequence', name, format('by %s from %s to %s cycle %s', seqincrement, seqmin, seqmax, seqcycle)
+from tables t join pg_sequence on seqrelid = t.oid
+union all
+select 'privilege', name, definition from information_schema.fencepost_privileges
+union all
+select 'partition', inhrelid::regclass::text, format('of %s %s', inhparent::regclass, pg_get_expr(relpartbound, oid))
+from pg_inherits join pg_class on oid = inhrelid where relkind in ('r', 'p', 'f')
+union all
+select 'options', oid::regclass::text, reloptions::text from pg_class where reloptions is not null and oid in (select oid from tables)
+union all
+select 'comment', (pg_identify_object(classoid, objoid, objsubid)).identity, description from pg_description
+where classoid <> 'pg_extension'::regclass and objoid in (select objid from information_schema.fencepost_catalogued)
+union all
+select replace(type, ' ', '_'), identity, case
+	when type = 'rule' then pg_get_ruledef(objid)
+	when type = 'domain constraint' then pg_get_constraintdef(objid)
+	else ''
+end
+from information_schema.fencepost_catalogued
+where type !~ '^(table( constraint)?|index|sequence|(materialized )?view|default value|trigger|policy|extension|function|procedure|aggregate)$'
 union all
 select 'view', name, pg_get_viewdef(oid) from tables where relkind in ('v', 'm')
 union all
@@ -68,6 +116,51 @@ begin
 	else
 		return query table information_schema.fencepost_current_definitions;
 	end if;
+end $$;
+
+-- Roles and large objects change without DDL, so each reading has them.
+create function information_schema.fencepost_globals() returns setof text language plpgsql set search_path = pg_catalog as $$
+begin
+	return query select json_build_object('object', kind, 'object_name', name, 'object_text', definition)::text
+	from (
+		select 'role', rolname::text, format('super %s inherit %s create %s %s login %s bypass %s limit %s', rolsuper, rolinherit,
+			rolcreaterole, rolcreatedb, rolcanlogin, rolbypassrls, rolconnlimit)
+		from pg_authid where oid >= 16384
+		union all
+		select 'membership', member::regrole::text, roleid::regrole::text from pg_auth_members where member >= 16384
+		union all
+		select 'setting', setrole::regrole::text, setconfig::text from pg_db_role_setting
+		union all
+		select 'privilege', 'the database', array(select a::text from unnest(datacl) a order by 1)::text
+		from pg_database where datname = current_database() and datacl is not null
+		union all
+		select 'large_object', '', md5(lo_get(oid)) from pg_largeobject_metadata
+	) o (kind, name, definition);
+end $$;
+
+-- Lists each column whose sequence will yield a number that is not above the column's highest.
+create function information_schema.fencepost_lags() returns setof text language plpgsql set search_path = pg_catalog, public as $$
+declare
+	fed record;
+	lags boolean;
+begin
+	for fed in
+		select seqrelid::regclass as sequence, attrelid::regclass as name, attname
+		from pg_sequence, lateral (
+			select refobjid, refobjsubid from pg_depend where classid = 'pg_class'::regclass and objid = seqrelid and deptype = 'i'
+			union all
+			select adrelid, adnum from pg_depend join pg_attrdef d on classid = 'pg_attrdef'::regclass and objid = d.oid
+			where refclassid = 'pg_class'::regclass and refobjid = seqrelid and pg_get_expr(adbin, adrelid) ~ '^nextval\([^()]*\)$'
+		) c join pg_attribute on attrelid = refobjid and attnum = refobjsubid
+		where seqincrement > 0 and not seqcycle and atttypid = any ('{int2, int4, int8}'::regtype[])
+			and attrelid in (select oid from information_schema.fencepost_own_tables)
+	loop
+		continue when pg_relation_size(fed.name) = 0 and not exists (select from pg_partitioned_table where partrelid = fed.name);
+		execute format('select (select max(%I) from %s) > last_value - (not is_called)::int from %s', fed.attname, fed.name, fed.sequence) into lags;
+		if lags then
+			return next json_build_array(fed.name::text, fed.attname)::text;
+		end if;
+	end loop;
 end $$;
 
 -- While this number stays the same, so do the definitions. It is 0 if there has been no DDL, when

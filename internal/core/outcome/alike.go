@@ -6,7 +6,6 @@ package outcome
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -41,6 +40,9 @@ func (c *comparison) amongAlike() []change {
 		if !slices.Equal(wanted, have) && !slices.ContainsFunc(slices.Concat(wanted, have), isUncommon) {
 			all = append(all, referenceChange(s, wanted, have))
 		}
+	}
+	if len(all) == 0 { // or else a wrong reference says more
+		all = c.sharedIDs(want, got)
 	}
 	return slices.Concat(all, c.orderChanges(), c.arrayChanges(), c.expiryChanges())
 }
@@ -139,10 +141,24 @@ func referenceChange(s spot, want, got []spot) change {
 // orderChanges compares the order of the elements that both runs have equally often.
 func (c *comparison) orderChanges() (all []change) {
 	isUncommon := func(text string) bool { return c.want.count(text) != c.got.count(text) }
-	for key := range maps.Keys(c.want.lists) {
-		want := slices.DeleteFunc(slices.Clone(c.want.lists[key]), isUncommon)
-		got := slices.DeleteFunc(slices.Clone(c.got.lists[key]), isUncommon)
-		if !slices.Equal(want, got) {
+	orders := func(lists map[string][]string) (orders [][]string) {
+		for _, texts := range lists {
+			orders = append(orders, slices.DeleteFunc(slices.Clone(texts), isUncommon))
+		}
+		slices.SortFunc(orders, slices.Compare)
+		return orders
+	}
+	sizes := func(orders [][]string) (sizes []int) {
+		for _, texts := range orders {
+			sizes = append(sizes, len(texts))
+		}
+		return sizes
+	}
+	for key := range c.want.lists {
+		want, got := orders(c.want.lists[key]), orders(c.got.lists[key])
+		// Lists of random keys that differ in their sizes have other elements, and not another
+		// order.
+		if slices.Equal(sizes(want), sizes(got)) && !slices.EqualFunc(want, got, slices.Equal) {
 			all = append(all, change{column: column{source: key.source}, kind: OtherOrder, isOrder: true})
 		}
 	}

@@ -1,6 +1,8 @@
 package outcome
 
 // Records that only tell of a retry or of a restart. They differ although all the work is done.
+// Only a control run can show that ignoring them hides no work, so only a restart's get that
+// advice.
 
 import (
 	"slices"

@@ -166,29 +166,32 @@ func (f *Form) applyAll(listings []Listing) (all []*Snapshot) {
 }
 
 // inCommonRecords looks at the altered sources. A run must have each record that all references
-// have, and no more records than they have between them. A source to which the workload adds
-// nothing is left alone, since an upgrade may log other migrations than a first start does.
+// have, and no more records than they have between them. In a source to which the workload adds
+// nothing, only the records that it changes count, since an upgrade may log other migrations than a
+// first start does.
 func (c *Common) inCommonRecords(before *Snapshot, wants []*Snapshot, got *Snapshot) Outcome {
 	union := *wants[0]
 	union.classes = map[string]*class{}
 	isLost := map[uint64]bool{}
+	began, usual := censusOf(before).records, censusOf(wants[0]).records
 	for _, want := range wants {
 		for text, class := range want.classes {
 			if class.count > union.count(text) {
 				union.classes[text] = class
 			}
-			isLost[class.sum()] = !slices.ContainsFunc(wants, func(other *Snapshot) bool { return other.count(text) <= got.count(text) })
+			isLacked := !slices.ContainsFunc(wants, func(other *Snapshot) bool { return other.count(text) <= got.count(text) })
+			isLost[class.sum()] = isLacked && (usual[class.source] > began[class.source] || before.count(text) == 0)
 		}
 	}
-	began, usual, most, size := censusOf(before).records, censusOf(wants[0]).records, censusOf(&union).records, censusOf(got).records
+	most, size := censusOf(&union).records, censusOf(got).records
 	extra := slices.DeleteFunc(c.strict.Compare(before, &union, got), func(d Difference) bool {
-		return size[d.Source] <= most[d.Source] || !slices.ContainsFunc(d.Records, Record.IsExtra)
+		return usual[d.Source] <= began[d.Source] || size[d.Source] <= most[d.Source] || !slices.ContainsFunc(d.Records, Record.IsExtra)
 	})
 	lost := slices.DeleteFunc(c.strict.Compare(before, wants[0], got), func(d Difference) bool {
 		return !slices.ContainsFunc(d.Records, func(r Record) bool { return isLost[r.Was] })
 	})
 	return slices.DeleteFunc(append(extra, lost...), func(d Difference) bool {
-		return !c.altered[d.Source] || usual[d.Source] <= began[d.Source] || d.Records[0].Noun == state.Definition
+		return !c.altered[d.Source] || d.Records[0].Noun == state.Definition
 	})
 }
 
@@ -218,6 +221,29 @@ func (c *Common) inCommonFields(before *Snapshot, wants []*Snapshot, got *Snapsh
 			all = append(all, bySource[slices.Index(counts, fewest)]...)
 		case count > most:
 			all = append(all, bySource[slices.Index(counts, most)]...)
+		}
+	}
+	return Of(all...)
+}
+
+// Novel returns the fields that the references write differently, and in which a run has a value
+// that none of some states has.
+func (c *Common) Novel(states []Listing, got Listing) (all Outcome) {
+	var known []census
+	for _, s := range c.strict.applyAll(states) {
+		known = append(known, censusOf(s))
+	}
+	for at, values := range censusOf(c.strict.Apply(got)).values {
+		if !c.form.uncommon[at.String()] {
+			continue
+		}
+		for _, text := range slices.Sorted(maps.Keys(values)) {
+			if slices.ContainsFunc(known, func(other census) bool { return other.values[at][text] > 0 }) {
+				continue
+			}
+			d := changeOf(Record{}, change{column: at, kind: OtherValue})
+			all = append(all, d.Because("neither version leaves that value, nor does a deploy just before or after the step"))
+			break
 		}
 	}
 	return Of(all...)

@@ -32,6 +32,11 @@ func (f *Form) Compare(before, want, got *Snapshot) Outcome {
 	for _, change := range c.amongAlike() {
 		all = append(all, changeOf(Record{}, change))
 	}
+	if len(all) == 0 { // or else the lag may only follow from a record that differs
+		for _, change := range c.newLags() {
+			all = append(all, changeOf(Record{}, change))
+		}
+	}
 	return Of(all...)
 }
 
@@ -228,10 +233,12 @@ func changeOf(r Record, changes ...change) Difference {
 	r.Clause = clauseOf(telling...).Line
 	r.IsOfTimes = !slices.ContainsFunc(changes, func(c change) bool { return !c.movesTime })
 	r.IsTally = isTally(changes)
+	r.Tries = triesOf(changes)
 	for _, c := range changes {
 		r.Fields = withOnce(r.Fields, c.path)
 		r.Changes = withOnce(r.Changes, c.kind)
-		r.ByField = append(r.ByField, FieldChange{clauseOf(c), c.risesByOne})
+		r.ByField = append(r.ByField, FieldChange{clauseOf(c), c.rise == 1})
+		r.SetsTime = r.SetsTime || (c.setsTime && c.kind == IsSet)
 		r.IsShorter = r.IsShorter || c.isShorter
 		r.HasLink = r.HasLink || c.isLink
 	}
@@ -242,7 +249,22 @@ func changeOf(r Record, changes ...change) Difference {
 
 func isTally(changes []change) bool {
 	others := slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return c.movesTime || c.setsTime })
-	return len(others) > 0 && !slices.ContainsFunc(others, func(c change) bool { return !c.risesByOne })
+	return len(others) > 0 && !slices.ContainsFunc(others, func(c change) bool { return c.rise != 1 })
+}
+
+// triesOf returns Record.Tries.
+func triesOf(changes []change) (tries float64) {
+	for _, c := range changes {
+		switch {
+		case c.wasBlank && c.kind != OtherWord && !c.isLink:
+			tries = max(tries, 1)
+		case c.rise >= 1:
+			tries = max(tries, c.rise)
+		case !c.movesTime:
+			return 0
+		}
+	}
+	return tries
 }
 
 // clauseOf joins the changes of one record.

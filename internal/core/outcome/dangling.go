@@ -51,14 +51,14 @@ func (e ends) sourceOf(r referrer, to column) string {
 	return e.names[to][r.id]
 }
 
-// endsIn leaves out the calls and the logs, which rightly mention what is gone.
+// endsIn leaves out the calls, which rightly mention what is gone.
 func (f *Form) endsIn(listing Listing) ends {
 	e := ends{referrers: map[column][]referrer{}, names: map[column]map[string]string{}}
 	leftOut := map[column]bool{}
 	for _, r := range listing.Records {
 		record := f.canonical(r, leftOut)
 		switch {
-		case record == nil, r.Kind == state.Call, r.Kind == state.Answer, state.IsLog(record.source):
+		case record == nil, r.Kind == state.Call, r.Kind == state.Answer:
 		case r.Kind == state.File:
 			e.name(anyFile, path.Base(r.Get(state.KeyField)), record.source)
 		default:
@@ -120,7 +120,8 @@ func (f *Form) shareIDs(a, b column) bool {
 }
 
 // Dangling returns the links of some references that lead nowhere in another state. A record that
-// no reference has may say that it is incomplete, so it does not count.
+// no reference has may say that it is incomplete, so it does not count. One that the first
+// reference lacks, and whose target is no file, may be the log of a try. It counts as an extra one.
 func (f *Form) Dangling(got Listing, references ...Listing) Outcome {
 	var snapshots []*Snapshot
 	for _, listing := range references {
@@ -130,7 +131,7 @@ func (f *Form) Dangling(got Listing, references ...Listing) Outcome {
 		return slices.ContainsFunc(snapshots, func(s *Snapshot) bool { return s.count(r.record.text) > 0 })
 	}
 	var all []Difference
-	own := f.endsIn(got)
+	own, now := f.endsIn(got), f.Apply(got)
 	for _, k := range f.Links(references...) {
 		dangling := own.dangling(k)
 		i := slices.IndexFunc(dangling, isUsual)
@@ -143,7 +144,11 @@ func (f *Form) Dangling(got Listing, references ...Listing) Outcome {
 		}
 		record := dangling[i].record
 		found := change{column: k.from, kind: DoesNotMatch, details: []string{target}, isLink: true}
-		d := changeOf(Record{Noun: record.kind, Was: record.sum(), Is: record.sum()}, found)
+		r := Record{Noun: record.kind, Was: record.sum(), Is: record.sum()}
+		if k.to != anyFile && now.count(record.text) > snapshots[0].count(record.text) {
+			r.Was = 0
+		}
+		d := changeOf(r, found)
 		all = append(all, d.Because("what it refers to does not exist, as it does before and after the whole step"))
 	}
 	return Of(all...)

@@ -36,12 +36,17 @@ type thing struct {
 func newThing() *thing { return &thing{fields: map[string]string{}} }
 
 func (t *thing) addItem(path string) *thing {
+	item := newThing()
+	t.addToList(path, item)
+	return item
+}
+
+// addToList makes the list even without any item, since an empty list is not null.
+func (t *thing) addToList(path string, items ...*thing) {
 	if t.lists == nil {
 		t.lists = map[string][]*thing{}
 	}
-	item := newThing()
-	t.lists[path] = append(t.lists[path], item)
-	return item
+	t.lists[path] = append(t.lists[path], items...)
 }
 
 // set makes a further value of one name an item.
@@ -176,6 +181,7 @@ func (d decoder) json(t *thing, path string, value json.RawMessage) {
 			t.arrays = set{}
 		}
 		t.arrays[path] = true
+		t.addToList(path)
 		for _, element := range array {
 			d.json(t.addItem(path), path, element)
 		}

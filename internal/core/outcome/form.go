@@ -48,6 +48,8 @@ type Form struct {
 	shuffled map[column]bool
 	// ordered has the arrays whose order is compared.
 	ordered map[column]bool
+	// unique has the slots in which no run without faults has an ID twice.
+	unique map[*slot]bool
 	// timed has the sources with an expiry, and says for each whether the references agree on it.
 	timed map[string]bool
 	// uncommon has the names of the columns that a [Common] leaves out.
@@ -94,7 +96,9 @@ type replaced struct {
 
 // Listing is the state that a run has left.
 type Listing struct {
+	// Records has the data, and Lags the records of the kind state.Lag.
 	Records []state.Record
+	Lags    []state.Record `json:",omitempty"`
 	// Start is the run's wall clock at its beginning. Lasted is how far any clock has moved since.
 	Start  time.Time
 	Lasted time.Duration
@@ -104,8 +108,11 @@ type Listing struct {
 type Snapshot struct {
 	// classes has the equal records under their text.
 	classes map[string]*class
-	// lists has the texts of each list's elements, in their order.
-	lists  map[list][]string
+	// lists has the texts of each list's elements, in their order. The inner key is that of the
+	// store, since the lists of several random keys have one canonical key.
+	lists map[list]map[string][]string
+	// lags has the columns of the records of the kind state.Lag.
+	lags   []column
 	start  time.Time
 	lasted time.Duration
 }
@@ -125,7 +132,7 @@ type list struct{ source, key string }
 
 // Apply returns the snapshot of a state.
 func (f *Form) Apply(listing Listing) *Snapshot {
-	s := &Snapshot{classes: map[string]*class{}, lists: map[list][]string{}, start: listing.Start, lasted: listing.Lasted}
+	s := &Snapshot{classes: map[string]*class{}, lists: map[list]map[string][]string{}, start: listing.Start, lasted: listing.Lasted}
 	leftOut := map[column]bool{}
 	for _, r := range listing.Records {
 		record := f.known[rawText(r)]
@@ -136,12 +143,24 @@ func (f *Form) Apply(listing Listing) *Snapshot {
 			continue
 		}
 		s.add(record, r.TTL)
-		key := record.fields[state.KeyField]
-		if r.Position > 0 && !f.shuffled[column{source: record.source}] && !strings.Contains(key, markBegin) {
-			s.lists[list{record.source, key}] = append(s.lists[list{record.source, key}], record.text)
+		if r.Position > 0 && !f.shuffled[column{source: record.source}] {
+			s.addToList(record, r.Get(state.KeyField))
+		}
+	}
+	for _, r := range listing.Lags {
+		if c := (column{f.SourceOf(r), r.Values[0].Name}); !f.ignored.matches(c.String()) {
+			s.lags = append(s.lags, c)
 		}
 	}
 	return s
+}
+
+func (s *Snapshot) addToList(record *shaped, storedKey string) {
+	key := list{record.source, record.fields[state.KeyField]}
+	if s.lists[key] == nil {
+		s.lists[key] = map[string][]string{}
+	}
+	s.lists[key][storedKey] = append(s.lists[key][storedKey], record.text)
 }
 
 func (s *Snapshot) add(record *shaped, ttl time.Duration) {
@@ -334,6 +353,9 @@ func (f *Form) Sum(r state.Record) uint64 {
 	}
 	return 0
 }
+
+// Varies reports whether a field is not compared, since runs without faults differ in it.
+func (f *Form) Varies(source, path string) bool { return f.unchecked[column{source, path}] }
 
 // Normalized lists the columns that have IDs, those that have times, and those that are not
 // compared although the user has not ignored them.

@@ -68,6 +68,9 @@ const (
 	Announces
 	WrongAnswer
 	NotReplaced
+	SharesID
+	PastSequence
+	Halts
 )
 
 // wording is a row of the table.
@@ -94,6 +97,7 @@ var wordings = [...]wording{
 	SetupFails:     {class: Changed, subject: "the setup", format: "fails"},
 	MigrationFails: {class: Failed, subject: "the migration", format: "fails"},
 	CannotStart:    {class: Failed, format: "cannot start%s", details: []string{`( again)?`}},
+	Halts:          {class: Failed, format: "takes no new work"},
 	FlowFails:      {class: Failed, subject: "the flow", format: "fails%s%s", details: []string{`( with ".+")?`, afterPattern}},
 	FlowHangs:      {class: Failed, subject: "the flow", format: "does not end%s", details: []string{afterPattern}},
 
@@ -125,6 +129,8 @@ var wordings = [...]wording{
 	Later:        {class: Changed, format: "is later"},
 	Earlier:      {class: Changed, format: "is earlier"},
 	NotReplaced:  {class: Missing, format: "keeps its old value"},
+	SharesID:     {class: Changed, format: "has one value in several records"},
+	PastSequence: {class: Changed, format: "is ahead of its sequence"},
 	OtherValue:   {class: Changed, format: "has another value"},
 	OtherOrder:   {class: Changed, format: "is in another order"},
 	OtherTarget:  {class: Changed, format: "refers to another record"},

@@ -77,6 +77,7 @@ func Learn(samples [][]Sample, ignored *Ignored) (*Form, []Reference) {
 	}
 	f.unfixTimes(workloads)
 	f.remember(workloads)
+	f.learnUnique(workloads)
 	var references []Reference
 	for _, w := range workloads {
 		references = append(references, f.referenceOf(w))

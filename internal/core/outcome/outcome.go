@@ -78,6 +78,11 @@ type Record struct {
 	IsOfTimes bool `json:",omitempty"`
 	// IsTally says that those fields, apart from times, are numbers that are higher by one.
 	IsTally bool `json:",omitempty"`
+	// Tries is the number of further tries that could explain those fields, if each try raises a
+	// count by one, and may fill in what the reference leaves blank. It is 0 if none could.
+	Tries float64 `json:",omitempty"`
+	// SetsTime says that one of them has a time, and has nothing in the reference.
+	SetsTime bool `json:",omitempty"`
 	// IsShorter says that one of them has a lower number, or only the start of its text.
 	IsShorter bool `json:",omitempty"`
 	// Expires says that the record has a TTL.
@@ -101,11 +106,9 @@ func (r Record) IsMissing() bool { return r.Was != 0 && r.Is == 0 }
 // IsExtra reports whether the run has the record more often than the reference.
 func (r Record) IsExtra() bool { return r.Was == 0 && r.Is != 0 }
 
-// IsNote reports whether a difference looks like the note of a request, and not like its work: a
-// record of a log, or a count of one more try. That is a guess, and only for ranking.
-func (d Difference) IsNote() bool {
-	isOther := func(r Record) bool { return !r.IsTally }
-	return state.IsLog(d.Source) || (len(d.Records) > 0 && !slices.ContainsFunc(d.Records, isOther))
+// IsTally reports whether a difference is only a count that is higher by one.
+func (d Difference) IsTally() bool {
+	return len(d.Records) > 0 && !slices.ContainsFunc(d.Records, func(r Record) bool { return !r.IsTally })
 }
 
 // Names lists the fields that a difference is about, or its source if whole records differ.

@@ -29,8 +29,10 @@ type change struct {
 	setsTime bool
 	// movesTime says that both runs have a time there.
 	movesTime bool
-	// risesByOne says that the run's number is the next after that of the reference.
-	risesByOne bool
+	// rise is by how much the run's number exceeds that of the reference, or 0.
+	rise float64
+	// wasBlank says that the reference has nothing there, or 0.
+	wasBlank bool
 	// isShorter says that the run has a lower number, or only the start of the text.
 	isShorter bool
 	// isLink says that the field refers to another record.
@@ -89,16 +91,20 @@ func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change
 		case wanted != have:
 			all = append(all, f.changed(c, wanted, have, !isWanted || !isSet))
 		case isWanted != isSet:
-			all = append(all, emptied(c, isSet))
+			all = append(all, emptied(c, `""`, isSet))
 		}
 	}
 	for _, path := range keysOf(want.lists, got.lists) {
-		wanted, have := want.lists[path], got.lists[path]
+		wanted, isWanted := want.lists[path]
+		have, isSet := got.lists[path]
 		paired := pairer{prefix: path + ".", always: always}.pair(without(wanted, have), without(have, wanted))
 		for _, items := range paired.changed {
 			all = append(all, f.changes(source, items, always)...)
 		}
 		c := column{source, path + anyItems}
+		if isWanted != isSet && len(wanted)+len(have) == 0 {
+			all = append(all, emptied(c, "[]", isSet))
+		}
 		if len(paired.missing) > 0 {
 			details := []string{"an ", "item"}
 			if len(paired.missing) == len(wanted) && len(wanted) > 1 {
@@ -107,7 +113,7 @@ func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change
 			all = append(all, change{column: c, kind: Lacks, details: details, diff: f.diffOfRecords("-", source, paired.missing)})
 		}
 		for _, item := range paired.extra {
-			extra := change{column: c, kind: HasAnother, details: []string{"", "item"}, diff: f.diffOfRecords("+", source, []*thing{item})}
+			extra := change{column: c, kind: HasAnother, details: []string{"", "item"}, wasBlank: len(wanted) == 0, diff: f.diffOfRecords("+", source, []*thing{item})}
 			if slices.ContainsFunc(wanted, func(other *thing) bool { return isSame(item, other) }) {
 				extra.kind = Repeats
 				extra.details = []string{"an ", "item"}
@@ -123,6 +129,7 @@ func (f *Form) changed(c column, want, got string, hasNull bool) change {
 	result := change{column: c, isOrder: want != "" && sortedWords(want) == sortedWords(got)}
 	result.setsTime = (want == aTime && isUnset(got)) || (got == aTime && isUnset(want))
 	result.movesTime = isTime(want) && isTime(got)
+	result.wasBlank = isZero(want)
 	result.isLink = want == anID || got == anID
 	wanted, wantErr := strconv.ParseFloat(want, 64)
 	have, gotErr := strconv.ParseFloat(got, 64)
@@ -138,7 +145,7 @@ func (f *Form) changed(c column, want, got string, hasNull bool) change {
 		result.kind = IsSet
 	case wantErr == nil && gotErr == nil && have > wanted:
 		result.kind = Higher
-		result.risesByOne = have == wanted+1
+		result.rise = have - wanted
 	case wantErr == nil && gotErr == nil && have < wanted:
 		result.kind = Lower
 	default:
@@ -168,13 +175,15 @@ func BothValues(source, path, want, got string) []string {
 	return []string{"- " + c.String() + ": " + shown(want, false), "+ " + c.String() + ": " + shown(got, false)}
 }
 
-// emptied is the change from null to an empty text, or else the reverse.
-func emptied(c column, toText bool) change {
-	want, got := `""`, "null"
-	if toText {
+// emptied is the change from null to an empty text or list, or else the reverse.
+func emptied(c column, empty string, toEmpty bool) change {
+	want, got := empty, "null"
+	if toEmpty {
 		want, got = got, want
 	}
-	return change{column: c, kind: NotSet, diff: []string{"- " + c.String() + ": " + want, "+ " + c.String() + ": " + got}}
+	result := change{column: c, kind: NotSet}
+	result.diff = []string{"- " + result.name() + ": " + want, "+ " + result.name() + ": " + got}
+	return result
 }
 
 // aroundDifference drops the start that two long texts share.

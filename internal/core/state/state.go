@@ -70,7 +70,11 @@ const (
 	File       Kind = "file"
 )
 
-// Kinds is a regular expression for all of those.
+// Lag is the kind of a record that holds no data. It says that a sequence will yield a number which
+// its column may have already. The name of its only value is that of the column.
+const Lag Kind = "lag"
+
+// Kinds is a regular expression for the kinds that a report names.
 const Kinds = string(Row + "|" + Document + "|" + Element + "|" + Message + "|" + Call + "|" + Read + "|" + Answer + "|" + Definition + "|" + File)
 
 // Record is a row, a document, an element of a key, a message in a topic, a call to an outside
@@ -199,20 +203,3 @@ func MayBeObject(source, object string) bool {
 	masked := func(name string) string { return General(numberedWord.ReplaceAllString(name, "*")) }
 	return IsObject(source, object) || strings.HasSuffix(masked(source), ":"+masked(object))
 }
-
-var logName = regexp.MustCompile(`(?i)(^|[^a-z])(logs?|audit[a-z]*|history|requests|usage|metrics|stats|hits|refusals|failures|attempts)($|[^a-z])`)
-
-// IsLog reports whether a source is named like a record of requests, and not like their work.
-// Nothing else tells an audit row from an order, so this is a guess, and only for ranking.
-func IsLog(source string) bool { return HostOf(source) == "" && logName.MatchString(source) }
-
-var wordBreak = regexp.MustCompile(`(\p{Ll})(\p{Lu})|[^\pL]+`)
-
-// Words turns the path of a field, such as "body.cacheTTL", into "body cache ttl".
-func Words(path string) string { return strings.ToLower(wordBreak.ReplaceAllString(path, "$1 $2")) }
-
-var measureName = regexp.MustCompile(`took|elapsed|duration|latency|\bms$|uptime|attempt|\btries|retries|retry`)
-
-// IsMeasure reports whether a field is named like a measure of a request, such as its time or its
-// tries. Only the name tells such a field from an amount that a retry has changed.
-func IsMeasure(path string) bool { return measureName.MatchString(Words(path)) }

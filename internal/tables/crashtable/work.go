@@ -107,6 +107,15 @@ func (r *Run) CallsOf(process string) []Deed {
 	return slices.DeleteFunc(deedsOf(j, search.Sites(j), Span{}), func(d Deed) bool { return d.Process != process })
 }
 
+// HasCalled reports whether one of some processes has made a call at one of some points since a
+// time.
+func (r *Run) HasCalled(processes, points []string, since time.Duration) bool {
+	j := r.world.Journal()
+	return slices.ContainsFunc(callsOf(j, search.Sites(j)), func(c call) bool {
+		return c.Time >= since && slices.Contains(points, c.Point) && slices.Contains(processes, c.Process)
+	})
+}
+
 // TraceCalls makes the run record the stack of each call, which is costly. The result returns the
 // user's lines behind the call at an index of the journal, from the innermost.
 func (r *Run) TraceCalls() (linesOf func(event int) []finding.Source) {

@@ -426,6 +426,14 @@ func (s settings) withImages(enabled bool) settings {
 	return s
 }
 
+// CollectionOptions returns what listCollections shows of a collection, such as its validator.
+func (s *Server) CollectionOptions(database, name string) bson.D {
+	if c := s.catalog.lookup(database, name); c != nil {
+		return c.settings.document
+	}
+	return nil
+}
+
 // CollectionNames returns those of a database, in the order of their creation.
 func (s *Server) CollectionNames(database string) []string {
 	var names []string

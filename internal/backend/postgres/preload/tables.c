@@ -43,7 +43,9 @@ static bool note_tables(void *range_table, uintptr_t second, uintptr_t third) {
 		// An insert names only the parent, so a partition counts as that.
 		while (get_rel_relispartition(table)) table = get_partition_parent(table, true);
 		char *name = get_rel_name(table);
-		list_table(next_field(&rest, " :rellockmode ") >= ROW_EXCLUSIVE_LOCK ? 'w' : 'r', name);
+		// nextval does not come here, so a read of a sequence has to conflict by itself.
+		bool writes = next_field(&rest, " :rellockmode ") >= ROW_EXCLUSIVE_LOCK || get_rel_relkind(table) == 'S';
+		list_table(writes ? 'w' : 'r', name);
 		pfree(name);
 	}
 	pfree(text);

@@ -181,13 +181,26 @@ func (h *harm) correctClass() {
 		isRefused := func(c observed.Copy) bool { return !c.IsAccepted || c.RefusedWith != 0 }
 		return slices.ContainsFunc(s.Copies, isRefused) || s.RedirectsToError()
 	})
+	isRejected := h.flowRejectsAnswer()
 	for _, s := range h.symptoms {
-		if s.Severity == outcome.ToldSuccess && refused != nil {
+		if s.Severity == outcome.ToldSuccess && (refused != nil || isRejected) {
 			s.Severity = outcome.Refused
-		} else if s.Severity == outcome.Refused && !hasGotError {
+		} else if s.Severity == outcome.Refused && !hasGotError && !isRejected {
 			s.Severity = outcome.ToldSuccess
 		}
 	}
+}
+
+// flowRejectsAnswer reports whether the flow has ended with an error at an unusual answer to the
+// step. Whatever the status is, that client has not been told of a success.
+func (h *harm) flowRejectsAnswer() bool {
+	if h.Flow == nil || h.Flow.Kind != outcome.FlowFails || len(h.own) == 0 {
+		return false
+	}
+	last := slices.MaxFunc(h.requests(), func(a, b observed.Step) int { return a.Place.Compare(b.Place) })
+	isLast := func(s observed.Step) bool { return s.Place == last.Place }
+	isUsual := func(s observed.Step) bool { return isLast(s) && s.Reply.Body == last.Reply.Body }
+	return !last.Place.IsRead() && slices.ContainsFunc(h.own, isLast) && !slices.ContainsFunc(h.Usual.requests(), isUsual)
 }
 
 // correctRival calls a derived rival another user only if it has no login of the step. The user's

@@ -5,27 +5,15 @@ package judge
 
 import (
 	"maps"
-	"regexp"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
-	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
-)
-
-// These match the result of state.Words. A short word must stand alone, since "settled" has "ttl"
-// in it, and "spending" has "pending".
-var (
-	// progressField matches the fields in which an answer says how the request has gone.
-	progressField = regexp.MustCompile(`status|\blocation|message|\berr|error|warn|degraded|partial|stale|fallback|` +
-		`cache|queued|\bpending|\b(un|re)?sent\b|notified|delivered|created|duplicate|already|replay`)
-	// verdictField matches those that do so by a word, and may have an amount instead.
-	verdictField = regexp.MustCompile(`^body$|state|result|outcome|source`)
-	// countdownField matches those that say how much time is left. Any delay changes them.
-	countdownField = regexp.MustCompile(`\b(p?ttl|expires|retry after|` +
-		`(time|ms|secs?|seconds|minutes) (left|remaining)|remaining (time|ms|secs?|seconds|minutes))\b`)
 )
 
 // wrongAnswers is for a run that has left the usual state.
@@ -36,7 +24,7 @@ func (l *Library) wrongAnswers(got *observed.Observation, id scene.ID) (all []ou
 		}
 	}
 	if got.Race != nil {
-		add(l.otherCountdowns(got.Race, l.references[id]))
+		add(l.otherTimed(got.Race, l.references[id]))
 	}
 	if !got.Disturbance.IsRealFault || !l.isInOrder(got, id) {
 		return all
@@ -60,6 +48,8 @@ func (l *Library) wrongAnswers(got *observed.Observation, id scene.ID) (all []ou
 // retried. If the fault may be a good reason for its value, a field is tolerated as uncompared.
 func (l *Library) wrongAnswer(got *observed.Observation, s observed.Step, index int, usual *Reference) (wrong, tolerated []outcome.Difference) {
 	first := usual.Plain.Steps[index]
+	took := max(s.Answered().Time-s.Released().Time, first.Answered().Time-first.Released().Time)
+	shift := (s.Answered().Time - first.Answered().Time).Abs()
 	told, want := l.fieldsOf(s), l.fieldsOf(first)
 	again := want
 	if reply, ok := l.Again[index]; ok {
@@ -71,16 +61,15 @@ func (l *Library) wrongAnswer(got *observed.Observation, s observed.Step, index 
 		return told[path] == again[path] || isRandom
 	})
 	isUnjudged := func(path string) bool {
-		isMeasure := state.IsMeasure(path) || countdownField.MatchString(state.Words(path))
 		countsTries := again[path] != want[path] && s.Copies[0].Tries > 1
-		return isMeasure || countsTries || !l.agreeOn(usual, index, path)
+		return countsTries || l.isUnsteady(s, path) || mayMeasure(want[path], told[path], took, shift) || !l.agreeOn(usual, index, path)
 	}
-	// An answer that says what has gone wrong may be true, although it is not the usual one.
+	// An answer with other words or another status may say what has gone wrong, and so be true.
 	isCandid := func(path string) bool {
 		_, isUsual := want[path]
-		isWords := figure.FindString(told[path]) != told[path]
-		isVerdict := progressField.MatchString(state.Words(path)) || (isWords && verdictField.MatchString(state.Words(path)))
-		return !isUnjudged(path) && (!isUsual || isVerdict)
+		isWords := told[path] != "" && !isNumber(told[path])
+		isFlag := isBit(want[path]) && isBit(told[path])
+		return path == statusField || (!isUnjudged(path) && (!isUsual || isWords)) || (isFlag && again[path] == want[path])
 	}
 	saysSo := slices.ContainsFunc(paths, isCandid)
 	add := func(d outcome.Difference, path string, mayBeRight bool) {
@@ -102,9 +91,53 @@ func (l *Library) wrongAnswer(got *observed.Observation, s observed.Step, index 
 	return wrong, tolerated
 }
 
-// otherCountdowns returns the fields that replyOf leaves out of a race, if no order has their
-// value.
-func (l *Library) otherCountdowns(race *observed.Race, orders []*Reference) (all []outcome.Difference) {
+func isNumber(text string) bool {
+	_, err := strconv.ParseFloat(text, 64)
+	return err == nil
+}
+
+func isBit(text string) bool { return text == "0" || text == "1" }
+
+// onTime is the delay up to which an answer has come as early as usual.
+const onTime = 50 * time.Millisecond
+
+// mayMeasure reports whether a number could have changed because it counts tries, elapsed time or
+// time that is left. The request has lasted for took, and its answer has moved by shift. The unit
+// is unknown, so only a number that falls to 0, or that changes without a delay, is ruled out.
+func mayMeasure(usual, own string, took, shift time.Duration) bool {
+	want, wantErr := strconv.ParseFloat(usual, 64)
+	told, toldErr := strconv.ParseFloat(own, 64)
+	if wantErr != nil || toldErr != nil {
+		return false
+	}
+	const maxTries = 3
+	isSmall := math.Abs(told-want) <= float64(maxTries+(took+shift).Milliseconds())
+	return isSmall || want == 0 || (told != 0 && shift > onTime)
+}
+
+// isUnsteady reports whether runs without faults differ in a field of a request's answer.
+func (l *Library) isUnsteady(s observed.Step, path string) bool {
+	return l.Timed[s.Route+"."+path] || l.Replies.Varies(s.Route, path)
+}
+
+// LearnTimed takes one request in two runs without faults that differ only in their pace.
+func (l *Library) LearnTimed(quick, slow observed.Step) {
+	first, second := l.fieldsOf(quick), l.fieldsOf(slow)
+	for _, path := range first.differsFrom(second) {
+		if path != statusField && isNumber(first[path]) && isNumber(second[path]) {
+			l.Timed[quick.Route+"."+path] = true
+		}
+	}
+}
+
+// DiffersInNumber reports whether two answers to a request do so.
+func (l *Library) DiffersInNumber(a, b observed.Step) bool {
+	first, second := l.fieldsOf(a), l.fieldsOf(b)
+	return slices.ContainsFunc(first.differsFrom(second), func(path string) bool { return path != statusField && isNumber(first[path]) })
+}
+
+// otherTimed returns the fields that replyOf leaves out of a race, if no order has their value.
+func (l *Library) otherTimed(race *observed.Race, orders []*Reference) (all []outcome.Difference) {
 	for _, s := range race.Requests() {
 		var usual []reply
 		for _, order := range orders {
@@ -116,7 +149,7 @@ func (l *Library) otherCountdowns(race *observed.Race, orders []*Reference) (all
 		told := l.fieldsOf(s)
 		for _, path := range slices.Sorted(maps.Keys(told)) {
 			isAlike := func(other reply) bool { return other[path] == told[path] }
-			if len(usual) > 0 && countdownField.MatchString(state.Words(path)) && !slices.ContainsFunc(usual, isAlike) {
+			if len(usual) > 0 && l.Timed[s.Route+"."+path] && !slices.ContainsFunc(usual, isAlike) {
 				all = append(all, uncompared(outcome.WrongAnswer.Of(s.Name, path), s, path))
 			}
 		}

@@ -14,14 +14,21 @@ import (
 )
 
 // storedAsComplete takes the reference that has the states before and after the whole step.
-func (r *Reference) storedAsComplete(got *observed.Observation) outcome.Outcome {
+func (r *Reference) storedAsComplete(got *observed.Observation, logs []string) outcome.Outcome {
 	parts, others := r.partsIn(r.Before, r.Ends[0], r.Form.Apply(got.State))
 	isAccepted := slices.ContainsFunc(got.Steps, func(s observed.Step) bool { return s.AcceptsPart })
 	hasMissedError := isAccepted && !slices.ContainsFunc(others, isWork)
 	for i, d := range parts {
-		// A step that has noticed the error may still log what has arrived, or how much.
-		if d.IsNote() && (!hasMissedError || !slices.ContainsFunc(d.Records, hasOtherContent)) {
+		// A step that has noticed the error may still log what has arrived, or how much. Unless a
+		// repeat has shown the source to be a log, such a record may be right or wrong. A size that
+		// is all the step stores is its work.
+		isOfContent := slices.ContainsFunc(d.Records, hasOtherContent)
+		mayBeLog := d.Records[0].Noun != state.File && (isOfContent || slices.ContainsFunc(others, isWork))
+		switch {
+		case isNote(d, logs) && (!hasMissedError || !isOfContent):
 			parts[i].Tolerated = "a broken upload can leave a part of its body in"
+		case mayBeLog && !hasMissedError:
+			parts[i].Tolerated = outcome.Uncompared
 		}
 	}
 	return parts
@@ -64,7 +71,7 @@ func afterRetry(all outcome.Outcome, got *observed.Observation, upload *scene.Re
 		return nil
 	}
 	return filter(all, func(d outcome.Difference) bool {
-		isDoubled := d.Class == outcome.Doubled && d.Kind != outcome.HasAnother && !d.IsNote() && !slices.Contains(upload.Repeated, d.Source)
+		isDoubled := d.Class == outcome.Doubled && d.Kind != outcome.HasAnother && !d.IsTally() && !slices.Contains(upload.Repeated, d.Source)
 		return len(d.Records) > 0 && (d.Class == outcome.Missing || isDoubled)
 	})
 }

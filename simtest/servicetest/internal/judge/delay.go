@@ -23,7 +23,7 @@ func IsAheadOfDelay(o, control outcome.Outcome) bool {
 	isLackedToo := func(d outcome.Difference) bool { return len(d.Records) > 0 && slices.Contains(o.Clauses(), d.Line) }
 	isSpent := func(d outcome.Difference) bool {
 		isCallOrAmount := d.Kind == outcome.CallMissing || d.Kind == outcome.Higher || d.Kind == outcome.Lower
-		return isCallOrAmount && !d.IsNote() && !slices.Contains(o.Subjects(), d.Source)
+		return isCallOrAmount && !d.IsTally() && !slices.Contains(o.Subjects(), d.Source)
 	}
 	return slices.ContainsFunc(control, isLackedToo) && slices.ContainsFunc(control, isSpent)
 }

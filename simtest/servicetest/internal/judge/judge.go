@@ -53,12 +53,14 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 	case len(got.Deploy.Pending) > 0: // the plan has no fault that begins the deploy
 	case want.Mixture != nil:
 		j.End, j.Restart.Fields = l.againstMixture(got, want.Mixture, control.Restart.Fields)
+	case want.IsCheckup:
+		j.End = halted(got)
 	case want.NeedsRace && got.Race == nil:
 		return Judgement{Unjudged: errNoRace}
 	case len(l.possibleOrders(got, want.AnyOf)) == 0:
 		return Judgement{Unjudged: errNoReference}
 	case want.IsCut:
-		j.End = l.Usual(want.AnyOf).storedAsComplete(got)
+		j.End = l.Usual(want.AnyOf).storedAsComplete(got, l.Logs)
 	case want.Retried != nil:
 		j.End = afterRetry(l.againstOrders(got, want.AnyOf), got, want.Retried)
 	case want.Before != "":
@@ -77,6 +79,9 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		}
 		if len(j.End) == 0 {
 			j.End = l.notRenewed(got, want.AnyOf)
+		}
+		if len(j.End) == 0 {
+			j.End = halted(got)
 		}
 		if !want.IsContest() { // the flow's own order has those of the course too
 			j.Course = l.course(got, want)
@@ -165,4 +170,16 @@ func unrecorded(got *observed.Observation) (all outcome.Outcome) {
 		all = append(all, DifferenceOf(got.Flow))
 	}
 	return all
+}
+
+// halted has a difference for each program that has failed its checkup.
+func halted(got *observed.Observation) (all outcome.Outcome) {
+	for _, duty := range got.Neglected {
+		why := "it is alive, but no longer polls with " + duty.Points[0]
+		if duty.IsReaction {
+			why = "it is alive, but does not react when the step is sent again, as it does without faults with " + duty.Points[0]
+		}
+		all = append(all, outcome.Halts.Of(duty.Role).Because(why))
+	}
+	return outcome.Of(all...)
 }

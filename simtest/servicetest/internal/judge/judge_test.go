@@ -194,3 +194,36 @@ func TestStatusThatOnlyStandsForAnErrorIsExplained(t *testing.T) {
 		t.Errorf("a plain refusal is told as %q", diff)
 	}
 }
+
+func TestDeployMustKeepTheAnswersThatBothVersionsGive(t *testing.T) {
+	reading := func(body, row string) *observed.Observation {
+		o := run(pay, row)
+		o.Reads = []observed.Step{{Route: "GET /orders", Reply: history.Reply{Status: 200, Body: body}}}
+		return o
+	}
+	l := libraryOf(reference("old", reading(`{"count": 1, "api": 1}`, paid)), reference("new", reading(`{"count": 1, "api": 2}`, cancelled)))
+	deploy := scene.References{Mixture: &scene.Mixture{Alone: []scene.ID{"old", "new"}, Unchanged: "old"}}
+	wantKinds(t, l.Judge(reading(`{"count": 1, "api": 3}`, paid), deploy, Control{}).End)
+	wantKinds(t, l.Judge(reading(`{"count": 0, "api": 2}`, paid), deploy, Control{}).End, outcome.WrongAnswer)
+}
+
+func TestValueThatTheVersionsWriteDifferentlyIsStillJudged(t *testing.T) {
+	points := func(n string) *observed.Observation { return run(pay, `accounts {"name": "kim", "points": `+n+`}`) }
+	l := libraryOf(reference("old", points("10")), reference("new", points("15")), reference("old twice", points("20")), reference("new twice", points("30")))
+	judge := func(m scene.Mixture, n string) outcome.Outcome {
+		m.Unchanged = "old"
+		return l.Judge(points(n), scene.References{Mixture: &m}, Control{}).End
+	}
+	alone := []scene.ID{"old", "new"}
+	repeated := scene.Mixture{Alone: alone, Once: []scene.ID{"old", "new", "new", "old"}}
+	wantKinds(t, judge(repeated, "15"))
+	wantKinds(t, judge(repeated, "25"), outcome.OtherValue)
+	repeated.Alone = []scene.ID{"old twice", "new twice"} // then each copy adds its version's points
+	wantKinds(t, judge(repeated, "25"))
+
+	inFlight := scene.Mixture{Alone: alone, InFlight: [][]scene.Controlled{{{Deploy: "old", Control: "old"}, {Deploy: "new", Control: "old"}}}}
+	wantKinds(t, judge(inFlight, "10"))
+	if got := judge(inFlight, "25"); len(got) != 1 || got[0].Tolerated != outcome.Uncompared || got[0].Source != "accounts.points" {
+		t.Errorf("got %+v, want a field that cannot be compared", got)
+	}
+}

@@ -29,6 +29,10 @@ type Library struct {
 	Renewals map[int][]outcome.Renewal
 	// Again has the observed.Step.Again of each step that is sent twice in a row.
 	Again map[int]history.Reply
+	// Timed has the numbers in answers that depend on the pace of the requests, as "ROUTE.path".
+	Timed map[string]bool
+	// Logs has the result of origin.Task.Logs for all steps.
+	Logs []string
 
 	references map[scene.ID][]*Reference
 	// lessons has the arguments of each call of Learn that has ignored something.
@@ -102,7 +106,7 @@ func (l *Library) LearnReplies(all ...*Reference) {
 // Ignoring learns the library again with a shorter list. form is for a library that has not learned
 // its own.
 func (l *Library) Ignoring(ignored *outcome.Ignored, form *outcome.Form) *Library {
-	other := &Library{Form: form, Replies: l.Replies, Volatile: l.Volatile, FlowSteps: l.FlowSteps}
+	other := &Library{Form: form, Replies: l.Replies, Volatile: l.Volatile, FlowSteps: l.FlowSteps, Timed: l.Timed, Logs: l.Logs}
 	for _, lesson := range l.lessons {
 		var copies []*Reference
 		for _, r := range lesson {
@@ -227,4 +231,9 @@ func (r *Reference) UsualAfter(steps int) func(outcome.Listing) bool {
 		return nil
 	}
 	return func(got outcome.Listing) bool { return len(r.Form.Compare(nil, want, r.Form.Apply(got))) == 0 }
+}
+
+// isNote reports whether a difference only records a request: in a log, or in a count of tries.
+func isNote(d outcome.Difference, logs []string) bool {
+	return d.IsTally() || slices.Contains(logs, d.Source)
 }

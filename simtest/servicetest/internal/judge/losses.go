@@ -21,6 +21,9 @@ func afterLastTry(got *observed.Observation, before, after *Reference) outcome.O
 	if lost := destroyed(got, before, after); len(lost) > 0 {
 		return lost
 	}
+	if lost := retired(got, before, after); len(lost) > 0 {
+		return lost
+	}
 	return before.Form.Dangling(got.State, before.Plain.State, after.Plain.State)
 }
 
@@ -33,6 +36,18 @@ func destroyed(got *observed.Observation, before, after *Reference) outcome.Outc
 	return filter(before.Form.Compare(earlier, earlier, before.Form.Apply(got.State)), func(d outcome.Difference) bool {
 		isLoss := func(r outcome.Record) bool { return r.IsMissing() || (r.Noun == state.File && !r.IsExtra()) }
 		return !d.IsCall && left[d.Source] < min(old[d.Source], wanted[d.Source]) && slices.ContainsFunc(d.Records, isLoss)
+	})
+}
+
+// retired is destroyed for a soft delete. It finds the earlier records that have got the time which
+// the step sets, in a source that lacks the records which the step adds in their place.
+func retired(got *observed.Observation, before, after *Reference) outcome.Outcome {
+	form, earlier := before.Form, before.Ends[0]
+	whole := form.Compare(earlier, earlier, form.Apply(after.Plain.State))
+	made := form.Compare(earlier, earlier, form.Apply(got.State))
+	return filter(made, func(d outcome.Difference) bool {
+		isAsInStep := slices.ContainsFunc(d.Records, func(r outcome.Record) bool { return r.SetsTime }) && slices.Contains(whole.Clauses(), d.Line)
+		return isAsInStep && surplusIn(made, d.Source) == 0 && surplusIn(whole, d.Source) > 0
 	})
 }
 

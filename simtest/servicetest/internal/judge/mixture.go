@@ -32,6 +32,12 @@ func (l *Library) againstMixture(got *observed.Observation, m *scene.Mixture, le
 		common := l.VersionsForm.CommonTo(slices.Concat(l.Volatile, leftOut, changed), deploys...)
 		o = common.Compare(old.Before, references, got.State)
 		common.TolerateMigrated(o, got.Deploy.Upgrades)
+		if len(o) == 0 && !m.IsControl {
+			o = l.novelValues(got, m, common, deploys)
+		}
+		if len(o) == 0 { // or else the answers may only follow from the state
+			o = l.otherReads(got, m)
+		}
 	}
 	for _, source := range got.ReusedKeys {
 		if !slices.Contains(l.Usual(m.Alone[1]).Plain.ReusedKeys, source) { // or else other rows tell it
@@ -39,6 +45,68 @@ func (l *Library) againstMixture(got *observed.Observation, m *scene.Mixture, le
 		}
 	}
 	return outcome.Of(append(o, others...)...), changed
+}
+
+// novelValues looks at the fields that the versions write differently. A repeat that neither
+// version acts on must change nothing across a deploy either. A step that a deploy interrupts may
+// rightly be done in part by each version, so its value cannot be judged.
+func (l *Library) novelValues(got *observed.Observation, m *scene.Mixture, common *outcome.Common, deploys []outcome.Listing) outcome.Outcome {
+	if len(m.InFlight) > 0 {
+		novel := common.Novel(append(l.statesNamed(m.Alone), deploys...), got.State)
+		for i, d := range novel {
+			novel[i].Source = d.Subject
+			novel[i].Tolerated = outcome.Uncompared
+		}
+		return novel
+	}
+	once, twice := l.statesNamed(m.Once), l.statesNamed(m.Alone)
+	if len(m.Once) == 0 || len(once) < len(m.Once) {
+		return nil
+	}
+	var repeated []string
+	for version := range twice {
+		repeated = append(repeated, l.VersionsForm.CommonTo(nil, once[version], twice[version]).Fields()...)
+	}
+	return filter(common.Novel(once, got.State), func(d outcome.Difference) bool { return !slices.Contains(repeated, d.Subject) })
+}
+
+// statesNamed leaves out the scenes without a reference.
+func (l *Library) statesNamed(ids []scene.ID) (states []outcome.Listing) {
+	for _, id := range ids {
+		if r := l.Usual(id); r != nil {
+			states = append(states, r.Plain.State)
+		}
+	}
+	return states
+}
+
+// otherReads returns the fields in which a read is answered otherwise than by each version alone.
+// A flow may poll, so only the last read of a route between two steps counts.
+func (l *Library) otherReads(got *observed.Observation, m *scene.Mixture) (all outcome.Outcome) {
+	last := func(run *observed.Observation, like observed.Step) reply {
+		for _, read := range slices.Backward(run.Reads) {
+			if read.Route == like.Route && read.Place.Step == like.Place.Step && read.Reply.Status != 0 {
+				return l.fieldsOf(read)
+			}
+		}
+		return nil
+	}
+	for _, read := range got.Reads {
+		told, old, current := last(got, read), last(l.Usual(m.Alone[0]).Plain, read), last(l.Usual(m.Alone[1]).Plain, read)
+		if told == nil || old == nil || current == nil {
+			continue
+		}
+		for _, path := range told.differsFrom(old) {
+			isAgreed := old[path] != "" && old[path] == current[path]
+			isRandom := outcome.IsMasked(old[path]) && told[path] != "" && len(told[path]) >= len(old[path])
+			if isAgreed && !isRandom && !l.isUnsteady(read, path) {
+				d := outcome.WrongAnswer.Of(read.Route, path)
+				d.Diff = told.beside(old, path)
+				all = append(all, d.Because("each version alone gives the first answer"))
+			}
+		}
+	}
+	return outcome.Of(all...)
 }
 
 // statesOf returns the references of a run, and those of its control. If a deploy between steps has

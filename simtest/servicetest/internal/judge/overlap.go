@@ -12,7 +12,6 @@ import (
 	"strconv"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
-	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -24,6 +23,8 @@ type overlap struct {
 	requests [2]request
 	snapshot *outcome.Snapshot
 	orders   []*Reference
+	// logs is Library.Logs.
+	logs []string
 	// fromOrders has how the run differs from each order, and fromAlone from the state that each
 	// request leaves alone. Neither has what the held call causes by itself.
 	fromOrders, fromAlone []outcome.Outcome
@@ -72,7 +73,7 @@ func (l *Library) ofOverlap(got *observed.Observation, want scene.References, co
 }
 
 func (l *Library) overlapOf(got *observed.Observation, want scene.References, control Control) overlap {
-	o := overlap{Overlap: *want.Overlap, race: got.Race, snapshot: l.Form.Apply(got.State)}
+	o := overlap{Overlap: *want.Overlap, race: got.Race, snapshot: l.Form.Apply(got.State), logs: l.Logs}
 	isOfOverlap := func(d outcome.Difference) bool { return !control.hasHold(d) }
 	for _, r := range l.references[want.AnyOf] {
 		if r.Plain.Race == nil {
@@ -171,7 +172,7 @@ func (o overlap) hasWorkIn(left outcome.Outcome) bool {
 	isUsual := func(r outcome.Record) bool { return agreeOn(o.fromOrders, r, "") }
 	return slices.ContainsFunc(left, func(d outcome.Difference) bool {
 		isOfFailure := surplusIn(left, d.Source) > 0 && !slices.ContainsFunc(d.Records, isUsual)
-		return isWork(d) && !isOfFailure && !d.IsNote()
+		return isWork(d) && !isOfFailure && !isNote(d, o.logs)
 	})
 }
 
@@ -209,7 +210,7 @@ func (o overlap) isOfPrize(d outcome.Difference) bool {
 	isOfSuccess := func(r outcome.Record) bool { return agreeOn(slices.Concat(o.fromOrders, o.fromAlone), r, "") }
 	hasFailed := o.some(request.hasLost) || o.some(request.hasRetried)
 	isNew := d.Kind == outcome.HasAnother && !d.IsCall && !slices.ContainsFunc(d.Records, isOfSuccess)
-	if hasFailed && (isNew || state.IsLog(d.Source)) {
+	if hasFailed && (isNew || slices.Contains(o.logs, d.Source)) {
 		return false
 	}
 	return isWork(d) && o.some(func(r request) bool { return slices.Contains(r.prize(), d.Source) })
@@ -329,7 +330,7 @@ func (o overlap) spentByAborts() outcome.Outcome {
 	left, _ := o.leftByAborts()
 	return filter(left, func(d outcome.Difference) bool {
 		isSpent := d.IsCall || d.Kind == outcome.HasLost || d.Kind == outcome.Higher || d.Kind == outcome.Lower
-		return isSpent && !d.IsNote()
+		return isSpent && !isNote(d, o.logs)
 	})
 }
 
@@ -359,7 +360,7 @@ func (o overlap) acceptedTwice(all outcome.Outcome) outcome.Outcome {
 	d = d.Because("one after the other, only one of the two is accepted")
 	for _, other := range all {
 		d.StandsFor = append(d.StandsFor, other.Names()...)
-		d.HasWork = d.HasWork || (isWork(other) && !other.IsNote())
+		d.HasWork = d.HasWork || (isWork(other) && !isNote(other, o.logs))
 		if len(other.Diff) == 0 && other.Kind != outcome.OtherAnswer {
 			d = d.Because(other.Line)
 		}

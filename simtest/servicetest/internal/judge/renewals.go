@@ -1,6 +1,6 @@
 package judge
 
-// A random value that every reference replaces in a step must not outlive that step.
+// A random value or a time that every reference replaces in a step must not outlive that step.
 
 import (
 	"slices"
@@ -43,5 +43,6 @@ func (l *Library) isInOrder(got *observed.Observation, id scene.ID) bool {
 func (r *Reference) ChangesMaskedValue() bool {
 	movesTime := func(d outcome.Difference) bool { return d.Kind == outcome.Later || d.Kind == outcome.Earlier }
 	whole := outcome.Course{Before: r.Plain.Before, After: r.Plain.State, End: r.Plain.State}
-	return slices.ContainsFunc(r.Form.Compare(nil, r.Before, r.Ends[0]), movesTime) || len(r.Form.Renewals(whole)) > 0
+	isRandom := func(r outcome.Renewal) bool { return !r.IsTime }
+	return slices.ContainsFunc(r.Form.Compare(nil, r.Before, r.Ends[0]), movesTime) || slices.ContainsFunc(r.Form.Renewals(whole), isRandom)
 }

@@ -19,8 +19,8 @@ import (
 // reply has the fields of an answer in canonical form, by their paths.
 type reply map[string]string
 
-// wholeBody is the path of a body that is no JSON.
-const wholeBody = "body"
+// wholeBody is the path of a body that is no JSON, and statusField that of the HTTP status.
+const wholeBody, statusField = "body", "status"
 
 // maxBody bounds the part of a body that is compared. A refusal differs from a download earlier.
 const maxBody = 1 << 18
@@ -40,7 +40,7 @@ func RepliesOf(run *observed.Observation) (all []state.Record) {
 // recordOf has the status, the target and the body of an answer.
 func recordOf(s observed.Step) state.Record {
 	record := state.New(state.Message, s.Route)
-	record.Set("status", strconv.Itoa(s.Reply.Status))
+	record.Set(statusField, strconv.Itoa(s.Reply.Status))
 	for _, target := range s.Reply.Header["Location"] {
 		record.Set("location", target)
 	}
@@ -64,7 +64,7 @@ func (l *Library) fieldsOf(s observed.Step) reply {
 func (l *Library) replyOf(s observed.Step, control Control) reply {
 	fields := l.fieldsOf(s)
 	maps.DeleteFunc(fields, func(path, _ string) bool {
-		return control.hasHold(outcome.OtherReply.Of("", path)) || countdownField.MatchString(state.Words(path))
+		return control.hasHold(outcome.OtherReply.Of("", path)) || l.isUnsteady(s, path)
 	})
 	return fields
 }

@@ -35,6 +35,8 @@ type Observation struct {
 	Held map[string]int
 	// Deadlock is the first statement that has ended in one, or nil.
 	Deadlock *history.Call
+	// Neglected has the duties that a live program has not met after the faults.
+	Neglected []Duty `json:",omitempty"`
 	// Hang is nil unless the client has given up on a request that got no answer.
 	Hang *Hang
 	// Overcome is a request that was stuck without a fault until its timeout, and whose retry has
@@ -162,6 +164,14 @@ func (r *Race) Accepted() (count int) {
 		}
 	}
 	return count
+}
+
+// Duty is how a program shows that it still takes work: by a call at one of some points. That is a
+// poll, or with IsReaction a call that follows the last request.
+type Duty struct {
+	Role       string
+	Points     []string
+	IsReaction bool
 }
 
 // Hang has the requests whose last try has timed out.

@@ -1,39 +1,61 @@
 package origin
 
-// Which harms are only the bookkeeping of a retry.
+// Which harms only record a further try. Names say nothing about that: a column "attempts" may be a
+// customer's credit, and a column "epoch" a fencing token.
 
 import (
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// errorField matches the last error, and a counter of errors.
-var errorField = regexp.MustCompile(`(?i)(fail(ure)?s?|errors?|err)(_?(count|made|message|msg|text))?$`)
-
-// markBookkeeping overrides the class.
+// markBookkeeping overrides the class. It advises no line that ignores the fields, since they may
+// be the application's data all the same.
 func (h harm) markBookkeeping() {
-	if h.needsNoFault() || h.ending.Cause().IsDeploy() || len(h.records) < len(h.items) || !all(h.records, isOfRetry) {
+	if h.needsNoFault() || h.ending.Cause().IsDeploy() || len(h.records) < len(h.items) || !all(h.records, h.countsTries) {
 		return
 	}
 	for _, it := range h.records {
-		it.AsBookkeeping(it.source(), fieldsOf(it)...)
+		if it.Severity.IsImportant() {
+			it.AsBookkeeping(it.source())
+		}
 	}
 }
 
-// isOfRetry holds if only measures and errors of the request differ, and none has fallen.
-func isOfRetry(it *item) bool {
-	isOther := func(field string) bool { return !state.IsMeasure(field) && !errorField.MatchString(field) }
-	hasGrown := !it.record.IsShorter && !hasChange(it, outcome.Lower, outcome.NotSet, outcome.Lacks)
-	return len(it.record.Fields) > 0 && hasGrown && !slices.ContainsFunc(it.record.Fields, isOther)
+// countsTries reports whether an item has only counts that have risen by one for each further
+// write, or fields that a run without faults leaves blank. A count that is all that the step does
+// is its work.
+func (h harm) countsTries(it *item) bool {
+	surplus := 0
+	for step := start; step < len(h.run.Steps); step++ {
+		for _, effect := range h.run.step(step).Effects {
+			if effect.Target == "" || state.IsTarget(it.source(), effect.Target) {
+				surplus++
+			}
+		}
+		surplus -= len(h.tracer.task(step).writesTo(it.source()))
+	}
+	isOtherWork := func(d outcome.Difference) bool {
+		return slices.ContainsFunc(d.Records, func(r outcome.Record) bool {
+			return d.Source != it.source() || !slices.Equal(r.Fields, it.record.Fields)
+		})
+	}
+	isExplained := 0 < it.record.Tries && it.record.Tries <= float64(max(1, surplus))
+	return isExplained && !h.task.lacks(it) && slices.ContainsFunc(h.task.Undone, isOtherWork)
 }
 
-func fieldsOf(it *item) (names []string) {
-	for _, field := range it.record.Fields {
-		names = append(names, it.source()+"."+strings.TrimSuffix(field, "[]"))
+// Logs returns the sources that record each request of the step. A plain repeat adds a record to
+// them, or one to a count, although it skips other work.
+func (t Task) Logs() (sources []string) {
+	isSkipped := func(d outcome.Difference) bool {
+		return d.Kind != outcome.NotReplaced && !slices.Contains(t.Twice.Subjects(), d.Source)
 	}
-	return names
+	for _, d := range t.Twice {
+		isAppended := len(d.Records) > 0 && !d.IsCall && d.Records[0].IsExtra()
+		if (isAppended || d.IsTally()) && slices.ContainsFunc(t.Undone, isSkipped) {
+			sources = append(sources, d.Source)
+		}
+	}
+	return sources
 }

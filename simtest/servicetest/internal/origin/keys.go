@@ -21,12 +21,17 @@ func (h harm) breaksKey() bool {
 	})
 }
 
-// isNoteOfTry reports whether an item only logs or counts a request, as an application may before
-// it looks at the key. Several tries raise a count by more than one, so the plain repeat decides.
-// A note that is all the step does is its work.
+// isNoteOfTry reports whether an item may only log or count a request, as an application may before
+// it looks at the key. If a plain repeat skips nothing, the later writes show the broken key better
+// than the first does.
 func (h harm) isNoteOfTry(it *item) bool {
-	isItsNote := func(d outcome.Difference) bool { return d.Line == it.difference.Line && d.IsNote() }
-	isOtherWork := func(d outcome.Difference) bool { return d.Source != it.source() && !state.IsLog(d.Source) }
-	isNote := state.IsLog(it.source()) || slices.ContainsFunc(h.task.Twice, isItsNote)
-	return isNote && slices.ContainsFunc(h.task.Undone, isOtherWork)
+	isFirst := func(source string) bool {
+		first := h.task.Writes[0]
+		return state.IsTarget(source, first.Target) || slices.ContainsFunc(first.written, func(object string) bool { return state.MayBeObject(source, object) })
+	}
+	isLaterWork := func(d outcome.Difference) bool {
+		return !isFirst(d.Source) && len(d.Records) > 0 && d.Records[0].IsExtra()
+	}
+	isRepeated := len(h.task.Writes) > 0 && !it.difference.IsCall && slices.Contains(h.task.Twice.Subjects(), it.source())
+	return slices.Contains(h.task.Logs(), it.source()) || (isRepeated && isFirst(it.source()) && slices.ContainsFunc(h.task.Twice, isLaterWork))
 }

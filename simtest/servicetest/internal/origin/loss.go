@@ -213,7 +213,7 @@ func (t *tracer) nameLoss(step int, group []*item) bool {
 // hasBegun does not count a write that leaves nothing to compare, such as the last use of a token.
 func (l loss) hasBegun(task Task) bool {
 	for i, w := range task.Writes {
-		if !l.isLost[i] && task.shows(w) {
+		if !l.isLost[i] && !task.movesOnlyTimes(w) {
 			return true
 		}
 	}

@@ -52,6 +52,9 @@ func (t *tracer) nameByScene(it *item) {
 		if !strings.HasPrefix(it.source(), state.FilePrefix) {
 			f.effect = secondWrite
 		}
+		if it.record != nil && it.record.IsExtra() {
+			f.stored = unused
+		}
 	case outcome.Unsynced:
 		f = facts{cause: aFault, told: success, stored: unsynced}
 		it.Sites = []string{"no fsync"} // a program that omits it in one step seldom has it in others

@@ -258,6 +258,13 @@ func (t Task) shows(w Write) bool {
 	return slices.ContainsFunc(t.Undone, func(d outcome.Difference) bool { return state.IsTarget(d.Source, w.Target) })
 }
 
+// movesOnlyTimes reports whether that difference is no more than a time which the step renews.
+func (t Task) movesOnlyTimes(w Write) bool {
+	return !slices.ContainsFunc(t.Undone, func(d outcome.Difference) bool {
+		return state.IsTarget(d.Source, w.Target) && (d.Kind != outcome.NotReplaced || !d.Records[0].IsOfTimes)
+	})
+}
+
 // isHandedOn reports whether work in the background goes on with the target of a write.
 func (t Task) isHandedOn(w Write) bool {
 	return slices.ContainsFunc(t.Writes, func(later Write) bool { return later.InBackground && later.Target == w.Target })

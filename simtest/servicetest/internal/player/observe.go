@@ -42,7 +42,14 @@ func (p *Player) read() (outcome.Listing, error) {
 	if p.options.Omits != nil {
 		records = slices.DeleteFunc(records, p.options.Omits)
 	}
-	listing := outcome.Listing{Records: records, Start: p.Run.Start(), Lasted: p.Run.Now}
+	listing := outcome.Listing{Records: records[:0], Start: p.Run.Start(), Lasted: p.Run.Now}
+	for _, r := range records {
+		if r.Kind == state.Lag {
+			listing.Lags = append(listing.Lags, r)
+		} else {
+			listing.Records = append(listing.Records, r)
+		}
+	}
 	if saved := p.options.Resumes; saved != nil { // the stores have times from then on
 		listing.Start = saved.began
 		listing.Lasted += p.Run.Start().Sub(saved.began)
@@ -80,6 +87,7 @@ func (p *Player) observe() *observed.Observation {
 	o.Idle = p.Idle
 	o.Syncs = p.Run.Syncs
 	o.Disturbance = p.disturbance()
+	o.Neglected = p.neglected(&o)
 	o.HasJumped = p.Run.HasJumped()
 	o.Deploy.Cause = p.stages.latest.Cause
 	for _, action := range p.workload.actions {

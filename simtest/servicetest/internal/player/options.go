@@ -33,6 +33,8 @@ type Options struct {
 	// to the request that overtakes a held one.
 	UsualReplies history.Replies
 	Records      Records
+	// Duties are checked once the faults are over.
+	Duties []observed.Duty
 	// IsNewError reports whether the references lack one of Observation.PartialErrors. It is nil in
 	// a reference.
 	IsNewError func(string) bool

@@ -120,6 +120,12 @@ func (d Deploys) At(strategy Strategy, at Position) (deploy, control Entry) {
 		mixture.InFlight = d.nearestPositions(strategy)
 		deploy.targets = []target{strategy.everyCall}
 	}
+	if at.repeated > 0 {
+		mixture.Once = []scene.ID{AloneID(scene.Old, 0), AloneID(scene.Current, 0)}
+		for _, near := range d.BetweenSteps()[at.repeated-1 : at.repeated+1] {
+			mixture.Once = append(mixture.Once, scene.ID(strategy.name+near.name))
+		}
+	}
 	deploy.References.Mixture = new(mixture)
 	mixture.IsControl = true
 	control.References.Mixture = &mixture

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/outline"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
@@ -49,6 +50,8 @@ type Entry struct {
 	MaxHold time.Duration
 	// IsUnlisted says that the scene is known to pass, so that it runs only in a given plan.
 	IsUnlisted bool
+	// Duties has the reactions that the last request of a checkup needs.
+	Duties []observed.Duty
 	// targets select the calls that get faults.
 	targets []target
 }

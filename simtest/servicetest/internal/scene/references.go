@@ -27,6 +27,8 @@ type References struct {
 	// IsReordered says that the run must end as the first order of AnyOf does, although it has
 	// another.
 	IsReordered bool
+	// IsCheckup says that the last request only shows whether the programs still take work.
+	IsCheckup bool
 	// Mixture takes the place of AnyOf in a scene with a deploy.
 	Mixture *Mixture
 	// Schedules is a scene whose runs must all end alike, whatever their goroutines' order.
@@ -54,6 +56,9 @@ type Mixture struct {
 	// InFlight replaces those for a deploy that a fault begins. For each number of steps that were
 	// sent by then, it has the deploys between steps just before and just after.
 	InFlight [][]Controlled
+	// Once is set if a step is sent on both sides of the deploy. It has the scenes that send it
+	// only once: those of Alone, and then the deploys just before and just after it.
+	Once []ID
 	// IsControl says that the scene is the control run, whose deploy changes no version.
 	IsControl bool
 }

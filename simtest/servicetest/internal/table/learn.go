@@ -40,6 +40,8 @@ type learner struct {
 	discarded []*probe
 	// prompt has the scenes of the races that come right after the step before them.
 	prompt []rows.Entry
+	// checkups has the scenes of that name.
+	checkups []rows.Entry
 }
 
 // learn implements crashtable.Subject.Learn. A raised dependency can keep a correct program from
@@ -93,6 +95,7 @@ func (l *learner) playReferences() error {
 	if err := l.learnAgreed(); err != nil {
 		return err
 	}
+	l.learnTimed(slow.Observation)
 	l.describe()
 	l.describeClient(slow.Observation)
 	l.say(l.unchecked.Versions...)
@@ -113,7 +116,7 @@ func (l *learner) playReferences() error {
 	if err == nil {
 		races, tried := l.listFurtherRaces(slow.Observation)
 		l.entries = slices.Concat(l.workload.Entries(), l.listOtherOrders(), l.listShortBodies(slow), l.listEnds(slow.Observation),
-			races, contests, tried, l.prompt, deploys)
+			races, contests, tried, l.prompt, l.checkups, deploys)
 	}
 	return err
 }
@@ -217,11 +220,19 @@ func (l *learner) learnRepeats() error {
 		if err != nil {
 			return err
 		}
-		if len(probes) > 0 {
-			l.Library.Add(referenceOf(id, probes))
+		if len(probes) == 0 {
+			continue
 		}
-		if len(probes) > 0 && step < len(probes[0].Steps) && probes[0].Steps[step].Again != nil {
-			l.Library.Again[step] = *probes[0].Steps[step].Again
+		twice := probes[0]
+		l.Library.Add(referenceOf(id, probes))
+		if reactions := l.workload.Outline.Steps[step].Reactions(twice.Observation, l.test.App.Recovery); len(reactions) > 0 {
+			l.checkups = append(l.checkups, l.workload.Checkup(step, reactions))
+		}
+		if step < len(twice.Steps) && twice.Steps[step].Again != nil {
+			l.Library.Again[step] = *twice.Steps[step].Again
+			if err := l.learnCountdown(twice, step); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -251,6 +262,9 @@ func (l *learner) learnWork(slow *probe) {
 	l.learnRenewals(slow.Observation)
 	l.Library.Announced = judge.Announced(slow.Observation, slices.Collect(maps.Keys(l.test.App.Replies)))
 	l.work = l.workOf(slow.Observation, &l.Library, &l.Approvals.Ignored)
+	for _, task := range l.work.Steps {
+		l.Library.Logs = append(l.Library.Logs, task.Logs()...)
+	}
 	if lists := l.Approvals.Ignored.Earlier(); len(lists) > 0 && l.Approvals.HasLines() {
 		l.earlier = sync.OnceValue(func() []view { return l.earlierViews(slow.Observation, lists) })
 	}

@@ -20,7 +20,8 @@ const longestRun = 25
 // program may fail to write from one that it must.
 const cacheTTL = time.Hour
 
-// dispensable matches the usual names of keys that a correct program may fail to write.
+// dispensable matches the usual names of keys that a correct program may fail to write. Such a key
+// makes a pass partial, so the guess neither accuses nor passes anything.
 var dispensable = regexp.MustCompile(`(?i)cache|rate[-_:.]?limit|throttl|(^|[^a-z])(rate|rl|limit|limiter|lock|lease)s?($|[^a-z])`)
 
 const expires = " (it expires)"

@@ -140,7 +140,10 @@ func (l *learner) checkWebhooks() error {
 func (l *learner) prepare(name string) (crashtable.Prepared, error) {
 	race := l.further[name]
 	if race.library == nil {
-		race.library = &judge.Library{Form: l.Library.Form, Replies: l.Library.Replies, FlowSteps: l.Library.FlowSteps, Hangs: l.Library.Hangs}
+		race.library = &judge.Library{
+			Form: l.Library.Form, Replies: l.Library.Replies, FlowSteps: l.Library.FlowSteps, Hangs: l.Library.Hangs,
+			Timed: l.Library.Timed, Logs: l.Library.Logs,
+		}
 		race.err = race.learn(l, race)
 		race.prepared.Runs = l.played
 		race.prepared.Report = l.lines

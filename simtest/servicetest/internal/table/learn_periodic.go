@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -19,7 +20,11 @@ import (
 // the orders again.
 func (l *learner) learnPeriodic(survey *probe) error {
 	usual := l.usual()
-	if usual == nil || !survey.IsComplete() || !l.mayHaveJob(survey.Observation) {
+	if usual == nil || !survey.IsComplete() {
+		return nil
+	}
+	mayBeRare := len(usual.Ends) > 1 || hasIdleWrite(usual.Form, survey.Observation)
+	if !mayBeRare && !l.mayHaveJob(survey.Observation) {
 		return nil
 	}
 	recovery := l.test.App.Recovery
@@ -30,7 +35,7 @@ func (l *learner) learnPeriodic(survey *probe) error {
 	if err != nil || !idle.IsComplete() {
 		return err
 	}
-	jobs := recurring(idle.Calls, idle.Begun.Time+2*recovery)
+	jobs := recurring(idle.Calls, idle.Begun.Time+2*recovery, mayBeRare)
 	isOfJob := func(c observed.Call) bool {
 		return c.Event > survey.Begun.Event && slices.ContainsFunc(jobs, func(job observed.Call) bool { return isSameWrite(job, c) })
 	}
@@ -90,12 +95,22 @@ func (l *learner) mayHaveJob(survey *observed.Observation) bool {
 	})
 }
 
+// hasIdleWrite reports whether the survey has changed a table without any call, which leaves out
+// those of its last, idle stretch.
+func hasIdleWrite(form *outcome.Form, survey *observed.Observation) bool {
+	return slices.ContainsFunc(form.Compare(nil, form.Apply(survey.Before), form.Apply(survey.State)), func(d outcome.Difference) bool {
+		isStored := len(d.Records) > 0 && slices.Contains([]state.Kind{state.Row, state.Document, state.Element}, d.Records[0].Noun)
+		return isStored && !slices.ContainsFunc(survey.Calls, func(c observed.Call) bool { return writesTo(c, d.Source) })
+	})
+}
+
 // recurring returns the writes that are made at several times after the work of the setup is over.
-func recurring(calls []observed.Call, since time.Duration) (all []observed.Call) {
+// A rare job writes only once in a run. That is enough if runs may end on either side of its time.
+func recurring(calls []observed.Call, since time.Duration, onceIsEnough bool) (all []observed.Call) {
 	late := slices.DeleteFunc(slices.Clone(calls), func(c observed.Call) bool { return !c.IsDurable || c.Time < since })
 	for _, c := range late {
 		recurs := slices.ContainsFunc(late, func(other observed.Call) bool { return isSameWrite(c, other) && other.Time > c.Time+time.Second })
-		if !slices.ContainsFunc(all, func(known observed.Call) bool { return isSameWrite(c, known) }) && recurs {
+		if !slices.ContainsFunc(all, func(known observed.Call) bool { return isSameWrite(c, known) }) && (recurs || onceIsEnough) {
 			all = append(all, c)
 		}
 	}
