@@ -94,7 +94,7 @@ func (b *Broker) start(options Options) (err error) {
 		return err
 	}
 	b.world.Attach(b.server, backend.Config{Address: address})
-	b.world.Lists(state.Store{Name: "Kafka at " + address, List: b.server.List, Lease: b.server.Lease})
+	b.world.Lists(state.Store{Name: "Kafka at " + address, List: b.server.List, Lease: b.server.Lease, VaryNumbers: b.server.VaryNumbers})
 	simos.Reserve(address)
 	b.host, b.port, err = net.SplitHostPort(address)
 	return err

@@ -28,6 +28,9 @@ type Broker struct {
 	// longestSession is the longest session timeout of a consumer so far. It is of slowestGroup.
 	longestSession time.Duration
 	slowestGroup   string
+	// gapRound is the argument of VaryNumbers, and withGap has the topics that have got their gap.
+	gapRound int
+	withGap  []string
 }
 
 // maxSessionTimeout is Kafka's default, which is higher than kfake's.

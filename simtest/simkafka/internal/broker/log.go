@@ -38,6 +38,8 @@ type position struct {
 type entry struct {
 	Record
 	ofTest bool
+	// fetched tells a null value from an empty one, and has every header of a name.
+	fetched *kgo.Record
 }
 
 type log struct {
@@ -118,7 +120,7 @@ func (l *log) copyFrom(topic string, from position) error {
 	fetched, next := kgo.ProcessFetchPartition(options, raw, kgo.DefaultDecompressor(), nil)
 	l.next[from.partition] = next
 	for _, r := range fetched.Records {
-		l.entries = append(l.entries, entry{recordOf(r), l.ofTest[position{from.partition, r.Offset}]})
+		l.entries = append(l.entries, entry{recordOf(r), l.ofTest[position{from.partition, r.Offset}], r})
 	}
 	return fetched.Err
 }
@@ -145,15 +147,26 @@ func (b *Broker) Records(topic string) (records []Record) {
 	return records
 }
 
-// List implements state.Store.List, with what the processes have produced.
+// List implements state.Store.List, with what the processes have produced. Kafka keeps the order
+// of the records that have one key. A partition and a timestamp are the client's choice of the
+// moment, and an offset has gaps.
 func (b *Broker) List() (records []state.Record, err error) {
-	for _, e := range b.log.entries {
+	for i, e := range b.log.entries {
 		if e.ofTest {
 			continue
 		}
 		record := state.New(state.Message, "kafka:"+state.Safe(e.Topic))
 		record.Set(state.KeyField, e.Key)
 		record.Set("", e.Value)
+		if e.fetched.Value == nil {
+			record.Set("record.tombstone", "true")
+		}
+		for _, header := range e.fetched.Headers {
+			record.Set("header."+header.Key, string(header.Value))
+		}
+		if e.Key != "" {
+			record.Position = i + 1
+		}
 		records = append(records, record)
 	}
 	if len(records) > state.MaxRecords {

@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -81,6 +82,11 @@ func (s *session) rejection(reason error) backend.Request {
 func (s *session) serve(request kmsg.Request, op *operation.Op, frame []byte) backend.Reply {
 	if join, ok := request.(*kmsg.JoinGroupRequest); ok {
 		s.broker.noteJoin(join)
+	}
+	if produce, ok := request.(*kmsg.ProduceRequest); ok && produce.TransactionID != nil {
+		if err := s.broker.leaveGaps(s.broker.topicsOf(produce)); err != nil {
+			s.broker.world.Fail(fmt.Errorf("simkafka cannot vary the offsets: %w", err))
+		}
 	}
 	data, err := s.exchange(request, frame)
 	s.serving = false
