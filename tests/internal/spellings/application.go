@@ -50,6 +50,10 @@ func (a application) service(w *simtest.World, store Store) servicetest.Service 
 		if err != nil {
 			return err
 		}
+		if s, ok := client.(SQL); ok && a.bug.stores == nil { // a bug of certain stores has its own SQL
+			s.isMisnamed = a.Name == logName
+			client = s
+		}
 		if a.bug.start != nil {
 			if err := a.bug.start(client); err != nil {
 				return err

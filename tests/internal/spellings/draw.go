@@ -47,7 +47,8 @@ const (
 	tryCounter    = "try-counter"
 )
 
-// What the table or the folder of an upload is called.
+// What the table or the folder of an upload is called. With logName, the other tables of SQL and
+// their fields have misleading names too.
 const plainName, logName, cacheName = "uploads", "history", "cache"
 
 // How the file of an upload is opened.

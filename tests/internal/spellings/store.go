@@ -3,7 +3,9 @@ package spellings
 // What the applications need of a store, and a client for those that speak SQL.
 
 import (
+	"cmp"
 	"database/sql"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -23,9 +25,17 @@ const (
 	Meters   = "meters"
 	Charges  = "charges"
 	Audit    = "audit"
-	// ReceiptsHistory is only named like a log. Its keys are texts.
+	// These are only named like logs, and Payments like none. The keys of the first are texts.
 	ReceiptsHistory = "receipts_history"
+	ChargesLog      = "charges_log"
+	Payments        = "payments"
 )
+
+// misnomers gives data the names of bookkeeping, and the log that of data.
+var misnomers = map[string]string{Receipts: ReceiptsHistory, Charges: ChargesLog, Audit: Payments}
+
+// misnamedField holds each value of a client with misleading names.
+const misnamedField = `{"retry_duration":`
 
 // Write sets the value of a key, or appends to a log if Key is "".
 type Write struct {
@@ -98,8 +108,9 @@ func (d Dialect) Schema() string {
 	}
 	create(Sessions, text)
 	create(ReceiptsHistory, text)
-	create(Charges, d.serial)
-	create(Audit, d.serial)
+	for _, table := range []string{Charges, Audit, ChargesLog, Payments} {
+		create(table, d.serial)
+	}
 	statements = append(statements, fmt.Sprintf("create table if not exists %s (k %s primary key, v int)", Meters, text))
 	return strings.Join(statements, ";\n")
 }
@@ -109,10 +120,24 @@ type SQL struct {
 	Dialect
 	DB   *sql.DB
 	Keys string
+	// isMisnamed uses misnomers and misnamedField.
+	isMisnamed bool
+}
+
+// stored returns a value as its column has it.
+func (s SQL) stored(value string) string {
+	if !s.isMisnamed {
+		return value
+	}
+	text, _ := json.Marshal(value) // a string cannot fail
+	return misnamedField + string(text) + "}"
 }
 
 // locate returns the name of a table, and a key as the driver takes it.
 func (s SQL) locate(table, key string) (string, any) {
+	if s.isMisnamed {
+		table = cmp.Or(misnomers[table], table)
+	}
 	if table != Things && table != Users && table != Receipts {
 		return table, key
 	}
@@ -140,6 +165,9 @@ func (s SQL) Read(table, key string) (value string, err error) {
 	err = s.DB.QueryRow(s.bind("select v from "+table+" where k = ?"), k).Scan(&value)
 	if errors.Is(err, sql.ErrNoRows) {
 		return "", nil
+	}
+	if text, ok := strings.CutPrefix(value, misnamedField); ok {
+		err = json.Unmarshal([]byte(strings.TrimSuffix(text, "}")), &value)
 	}
 	return value, err
 }
@@ -171,6 +199,7 @@ func (s SQL) Commit(writes ...Write) (bool, error) {
 
 func (s SQL) write(exec func(string, ...any) (sql.Result, error), w Write) (bool, error) {
 	table, key := s.locate(w.Table, w.Key)
+	w.Value = s.stored(w.Value)
 	insert := "insert into " + table + " (k, v) values (?, ?) "
 	var result sql.Result
 	var err error
@@ -182,7 +211,7 @@ func (s SQL) write(exec func(string, ...any) (sql.Result, error), w Write) (bool
 	case w.Old == "":
 		result, err = exec(s.bind(insert+s.skip), key, w.Value)
 	default:
-		result, err = exec(s.bind("update "+table+" set v = ? where k = ? and v = ?"), w.Value, key, w.Old)
+		result, err = exec(s.bind("update "+table+" set v = ? where k = ? and v = ?"), w.Value, key, s.stored(w.Old))
 	}
 	if err != nil || !w.IsChecked {
 		return err == nil, err
