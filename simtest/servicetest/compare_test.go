@@ -6,6 +6,7 @@ package servicetest_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"encoding/gob"
 	"encoding/json"
@@ -13,6 +14,7 @@ import (
 	"fmt"
 	"mime/multipart"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -59,8 +61,9 @@ func TestAmountBesideATokenIsCompared(t *testing.T) {
 		}
 		return postForm(fmt.Sprintf("You have paid %d EUR. See https://shop.example/r/%s", total, rand.Text()))
 	}, "/pay"), withKeys)
-	const wrong = "POST mail.example/send.value.text has another value"
-	table := wantOutcomes(t, only(), open, "POST mail.example/send reuses its key with another body", wrong).CrashTable
+	const reused = "POST mail.example/send reuses its key with another body"
+	accepted := changed(open, func(s *servicetest.Service) { s.Approved = []string{reused} })
+	table := wantOutcomes(t, only(), accepted, "POST mail.example/send.value.text has another value").CrashTable
 	mustContain(t, table.String(), `+ POST mail.example/send.value.text: "You have paid 0 EUR. See https://shop.example/r/‹id›"`)
 }
 
@@ -83,7 +86,48 @@ func TestAKeyIsKnownToTheWholeHost(t *testing.T) {
 		}, "/pay"), withKeys)
 	}
 	wantOutcomes(t, only(faults.Crash), sending("8"))
-	wantOutcomes(t, only(faults.Crash), sending("7"), "POST mail.example/track reuses its key with another body")
+	found := wantFindings(t, only(faults.Crash), sending("7"), "POST mail.example/track reuses its key with another body")
+	mustContain(t, found[0].Story(), "in the path", "422")
+	wantFindings(t, only(faults.Crash), knowing(found, sending("7")))
+}
+
+func TestKeyWithAnotherBodyIsRefusedAndIsTheOnlyFinding(t *testing.T) {
+	var refusals atomic.Int64
+	charging := func(isStable bool) opener {
+		return flowing{flow: posting("/pay"), serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+			if holds(db, "exists", "paid") {
+				return "", nil
+			}
+			form := url.Values{"cents": {"900"}, "order": {"7"}}
+			if !isStable {
+				form.Set("order", rand.Text())
+			}
+			request, _ := http.NewRequest("POST", "http://mail.example/charges", strings.NewReader(form.Encode()))
+			request.Header = http.Header{"Idempotency-Key": {"7"}, "Content-Type": {"application/x-www-form-urlencoded"}}
+			response, err := http.DefaultClient.Do(request)
+			if err != nil {
+				return "", err
+			}
+			response.Body.Close()
+			if response.StatusCode == http.StatusUnprocessableEntity {
+				refusals.Add(1)
+			}
+			if response.StatusCode != http.StatusOK {
+				return "", errors.New(response.Status)
+			}
+			return "", do(db, "set", "paid", 1).Err()
+		}}.open
+	}
+	wantPass(t, failedCalls, charging(true), "")
+	if n := refusals.Load(); n > 0 {
+		t.Errorf("%d equal calls were refused", n)
+	}
+	found := wantFindings(t, failedCalls, charging(false), "POST mail.example/charges reuses its key with another body")
+	mustContain(t, found[0].Story(), "with that key in order, and gets the status 422")
+	if found[0].IsMinor || len(found[0].Harms) != 1 || refusals.Load() == 0 {
+		t.Errorf("after %d refusals: %s", refusals.Load(), found[0].Story())
+	}
+	wantFindings(t, failedCalls, knowing(found, charging(false)))
 }
 
 func TestAnotherBoundaryIsTheSameBody(t *testing.T) {

@@ -119,8 +119,8 @@ type Service struct {
 	Replies map[string]http.Handler
 	// IdempotencyKeys has the header or the field, such as "Idempotency-Key", by which a host
 	// recognizes a repeat. The host then replays its answer, and the call does not count. It keeps
-	// a key for 24 hours. A call with that key and another body or path is an outcome, since a real
-	// host may refuse it.
+	// a key for 24 hours. A call with that key and another body or path gets the status 422. That
+	// is a finding, and what follows from it is not judged. If you approve it, the host accepts it.
 	IdempotencyKeys map[string]string
 	// Webhooks names the steps that the flow sends on behalf of a host, such as "POST /webhook". If
 	// one has an ID from an answer in Replies, it races with the step that has got that answer,

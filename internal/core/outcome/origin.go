@@ -188,8 +188,13 @@ func ParseName(text string) (names []string, err error) {
 }
 
 // Knows reports whether a known line has a result of ParseName.
-func (a *Approvals) Knows(name string) bool {
-	return slices.ContainsFunc(a.rules, func(r *rule) bool { return r.status == Known && slices.Contains(r.clauses, keyOf(name)) })
+func (a *Approvals) Knows(name string) bool { return a.names(Known, name) }
+
+// Approves reports whether an approval has a clause, for any step or cause.
+func (a *Approvals) Approves(clause string) bool { return a.names(Approved, clause) }
+
+func (a *Approvals) names(status Status, clause string) bool {
+	return slices.ContainsFunc(a.rules, func(r *rule) bool { return r.status == status && slices.Contains(r.clauses, keyOf(clause)) })
 }
 
 // Place is the same for the origins that one fix usually removes. Each outside call needs a key of

@@ -5,6 +5,7 @@ package judge
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -23,9 +24,7 @@ func (l *Library) course(got *observed.Observation, want scene.References) []out
 	if usual := l.Usual(want.AnyOf); hasTTL && len(got.Sent()) == len(usual.Plain.Sent()) {
 		all = append(all, usual.Form.Leftovers(usual.Before, usual.Ends[0], usual.Form.Apply(got.State)))
 	}
-	for _, source := range got.ReusedKeys {
-		all = append(all, outcome.Of(outcome.ReusesKey.Of(source)))
-	}
+	all = append(all, reusedKeys(got)...)
 	for _, s := range got.Steps {
 		all = append(all, longWait(s, got.Disturbance))
 	}
@@ -36,6 +35,19 @@ func (l *Library) course(got *observed.Observation, want scene.References) []out
 		}
 	}
 	return slices.DeleteFunc(all, func(o outcome.Outcome) bool { return len(o) == 0 })
+}
+
+func reusedKeys(got *observed.Observation) (all []outcome.Outcome) {
+	for _, k := range got.ReusedKeys {
+		why := "it differs from the earlier call with that key in " + strings.Join(k.Fields, ", ")
+		if k.IsRefused {
+			why += ", and gets the status 422. What follows from that is not judged"
+		}
+		d := outcome.ReusesKey.Of(k.Source).Because(why)
+		d.Diff = append(d.Diff, k.Diff...)
+		all = append(all, outcome.Of(d))
+	}
+	return all
 }
 
 // acceptedTwice finds two copies that overlap and are both accepted, although the second of two in

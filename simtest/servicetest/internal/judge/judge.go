@@ -53,6 +53,8 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 	case len(got.Deploy.Pending) > 0: // the plan has no fault that begins the deploy
 	case want.Mixture != nil:
 		j.End, j.Restart.Fields = l.againstMixture(got, want.Mixture, control.Restart.Fields)
+	case got.HasRefusedKey(): // each retry is refused too, so all further harm has the same fix
+		j.Course = reusedKeys(got)
 	case want.IsCheckup:
 		j.End = halted(got)
 	case want.NeedsRace && got.Race == nil:

@@ -105,7 +105,7 @@ func TestCourseShowsWhatTheStateDoesNot(t *testing.T) {
 	want := scene.References{AnyOf: inOrder, Repeats: []scene.ID{"twice"}}
 	got := run(pay, paid)
 	got.Steps[0].Copies = append(got.Steps[0].Copies, observed.Copy{IsAccepted: true, RefusedAt: 2 * time.Minute})
-	got.ReusedKeys = []string{"POST bank.example/charge"}
+	got.ReusedKeys = []observed.ReusedKey{{Source: "POST bank.example/charge"}}
 	course := func(after observed.Disturbance) outcome.Outcome {
 		got.Disturbance = after
 		return slices.Concat(l.Judge(got, want, Control{}).Course...)
@@ -154,7 +154,7 @@ func TestVersionsExemptOnlyTheRecordsInWhichTheyDiffer(t *testing.T) {
 func TestDeployThatReusesAKeyHasAnOutcome(t *testing.T) {
 	l := libraryOf(reference("old", run(pay, paid)), reference("new", run(pay, paid)))
 	got := run(pay, paid)
-	got.ReusedKeys = []string{"POST bank.example/charge"}
+	got.ReusedKeys = []observed.ReusedKey{{Source: "POST bank.example/charge"}}
 	deploy := scene.References{Mixture: &scene.Mixture{Alone: []scene.ID{"old", "new"}, Unchanged: "old"}}
 	wantKinds(t, l.Judge(got, deploy, Control{}).End, outcome.ReusesKey)
 }

@@ -17,7 +17,7 @@ import (
 // Manners returns that harm of a run. replicas is the largest number that a program has.
 func (l *Library) Manners(got *observed.Observation, want scene.References, replicas int) (all []history.Harm) {
 	orders := l.references[want.AnyOf]
-	if len(orders) == 0 || !got.IsComplete() {
+	if len(orders) == 0 || !got.IsComplete() || got.HasRefusedKey() {
 		return nil
 	}
 	add := func(outcome, what string, evidence ...history.Moment) {

@@ -26,6 +26,8 @@ func (l *Library) againstMixture(got *observed.Observation, m *scene.Mixture, le
 	// What a refused step or a failed flow would have done is missing anyway.
 	o := refusals(got, old)
 	switch {
+	case got.HasRefusedKey():
+		o, others = nil, nil
 	case len(o) > 0:
 		others = slices.DeleteFunc(others, func(d outcome.Difference) bool { return d.Kind != outcome.NotSettled })
 	case got.Flow == nil:
@@ -39,9 +41,9 @@ func (l *Library) againstMixture(got *observed.Observation, m *scene.Mixture, le
 			o = l.otherReads(got, m)
 		}
 	}
-	for _, source := range got.ReusedKeys {
-		if !slices.Contains(l.Usual(m.Alone[1]).Plain.ReusedKeys, source) { // or else other rows tell it
-			others = append(others, outcome.ReusesKey.Of(source))
+	for _, d := range slices.Concat(reusedKeys(got)...) {
+		if !l.Usual(m.Alone[1]).Plain.ReusesKeyIn(d.Subject) { // or else other rows tell it
+			others = append(others, d)
 		}
 	}
 	return outcome.Of(append(o, others...)...), changed

@@ -29,8 +29,8 @@ type Observation struct {
 	IsRestless bool
 	// Replies has each answer with its body, if the application has caches.
 	Replies []state.Record
-	// ReusedKeys has the sources of the calls that have repeated a key with another body.
-	ReusedKeys []string
+	// ReusedKeys has one for each source.
+	ReusedKeys []ReusedKey
 	// Held counts the locks and transactions that idle connections have kept while the run settled.
 	Held map[string]int
 	// Deadlock is the first statement that has ended in one, or nil.
@@ -164,6 +164,24 @@ func (r *Race) Accepted() (count int) {
 		}
 	}
 	return count
+}
+
+// ReusedKey is an outside call that has the idempotency key of an earlier one, but differs from it
+// in Fields. Diff has their values.
+type ReusedKey struct {
+	Source       string
+	Fields, Diff []string
+	IsRefused    bool
+}
+
+// ReusesKeyIn reports whether a call of a source is among ReusedKeys.
+func (o *Observation) ReusesKeyIn(source string) bool {
+	return slices.ContainsFunc(o.ReusedKeys, func(k ReusedKey) bool { return k.Source == source })
+}
+
+// HasRefusedKey reports whether a host has refused one of those.
+func (o *Observation) HasRefusedKey() bool {
+	return slices.ContainsFunc(o.ReusedKeys, func(k ReusedKey) bool { return k.IsRefused })
 }
 
 // Duty is how a program shows that it still takes work: by a call at one of some points. That is a

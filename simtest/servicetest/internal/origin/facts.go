@@ -101,7 +101,9 @@ func (h harm) told() told {
 }
 
 func neverEnds(it *item) bool {
-	kinds := []outcome.Kind{outcome.NotSettled, outcome.SetupFails, outcome.MigrationFails, outcome.CannotStart, outcome.FlowHangs, outcome.Halts}
+	kinds := []outcome.Kind{
+		outcome.NotSettled, outcome.SetupFails, outcome.MigrationFails, outcome.CannotStart, outcome.FlowHangs, outcome.Halts, outcome.ReusesKey,
+	}
 	return it.difference.IsOfHang || slices.Contains(kinds, it.difference.Kind)
 }
 

@@ -85,7 +85,8 @@ func (w Work) Trace(run Run, e outcome.Ending) (symptoms []outcome.Symptom) {
 func (w Work) trace(run Run, e outcome.Ending) []*item {
 	t := &tracer{w, run, e}
 	items := t.items()
-	if run.Contest != nil || run.Shape != 0 {
+	isOfKey := all(items, func(it *item) bool { return it.difference.Kind == outcome.ReusesKey }) // which is the same in any scene
+	if !isOfKey && (run.Contest != nil || run.Shape != 0) {
 		for _, it := range items {
 			t.nameByScene(it)
 		}

@@ -20,7 +20,7 @@ func (t *tracer) name(group []*item) {
 	isOfClient := t.hasNoFault(first) && !t.mayBeOfReplicas(first)
 	resent := slices.IndexFunc(t.run.Steps, func(s Step) bool { return s.IsResent })
 	switch {
-	case first.difference.Kind == outcome.NoAnswer:
+	case first.difference.Kind == outcome.NoAnswer, first.difference.Kind == outcome.ReusesKey:
 		t.nameEach(step, group, t.unrecorded)
 	case t.ending.Cause().IsDeploy():
 		t.nameEach(step, group, t.deployed)

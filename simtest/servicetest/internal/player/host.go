@@ -27,8 +27,9 @@ type outside struct {
 	declinedAt map[string]time.Duration
 	// declined has the moment of each such call.
 	declined []observed.Period
-	// reusedKeys has the sources of the calls that have repeated a key with another body.
-	reusedKeys map[string]bool
+	// reusedKeys has the first call of each source that has repeated a key with another body or
+	// path.
+	reusedKeys map[string]observed.ReusedKey
 }
 
 // keptEffect has a backend.Effect.Value.
@@ -117,13 +118,28 @@ func (h *host) knownAnswer(call *outbound.Call) *httptest.ResponseRecorder {
 	switch found.Match {
 	case outbound.SameKey:
 		return answer
-	case outbound.ReusedKey: // that is an outcome, and a refusal would only add its consequences
-		h.reusedKeys[call.Record.Source] = true
+	case outbound.ReusedKey:
+		if h.refuses(found) {
+			refusal := httptest.NewRecorder()
+			outbound.RefuseReusedKey(refusal)
+			return refusal
+		}
 		if found.Name() == found.Earlier.Record.Source { // the answer of another endpoint would not fit
 			return answer
 		}
 	}
 	return nil // also for an equal PUT, since the test's handler may keep that resource
+}
+
+// refuses records the reuse of a key, and reports whether its call is refused.
+func (h *host) refuses(reuse outbound.Relation) bool {
+	name := reuse.Name()
+	if _, ok := h.reusedKeys[name]; !ok {
+		fields, diff := reuse.Difference()
+		refusesKey := h.player.options.RefusesKey
+		h.reusedKeys[name] = observed.ReusedKey{Source: name, Fields: fields, Diff: diff, IsRefused: refusesKey != nil && refusesKey(name)}
+	}
+	return h.reusedKeys[name].IsRefused
 }
 
 func (h *host) answered(r *http.Request, call *outbound.Call, answer *httptest.ResponseRecorder) {

@@ -78,7 +78,9 @@ func (p *Player) observe() *observed.Observation {
 	if o.Race != nil && p.options.Records.RaceCalls && o.Race.Accepted() == 2 && o.Race.Overlaps() && !o.Race.HasGoneOn {
 		o.Race.Calls = p.Calls(max(p.Idle.Time, o.Race.Ended().Time) + 1)
 	}
-	o.ReusedKeys = slices.Sorted(maps.Keys(p.outside.reusedKeys))
+	for _, source := range slices.Sorted(maps.Keys(p.outside.reusedKeys)) {
+		o.ReusedKeys = append(o.ReusedKeys, p.outside.reusedKeys[source])
+	}
 	o.Pauses = slices.Clone(p.flow.pauses)
 	o.Deadlock = p.Run.Deadlock()
 	o.Hang = p.hang()

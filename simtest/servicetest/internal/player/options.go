@@ -33,6 +33,9 @@ type Options struct {
 	// to the request that overtakes a held one.
 	UsualReplies history.Replies
 	Records      Records
+	// RefusesKey reports whether a host refuses a call that has a known key with another body or
+	// path. It is nil in a reference, which has to come to its end.
+	RefusesKey func(source string) bool
 	// Duties are checked once the faults are over.
 	Duties []observed.Duty
 	// IsNewError reports whether the references lack one of Observation.PartialErrors. It is nil in
