@@ -115,14 +115,60 @@ func TestIDsThatDifferInEachReferenceMustDiffer(t *testing.T) {
 }
 
 func TestSoftDeleteOfAFailedStepIsALoss(t *testing.T) {
-	server := twins.Postgres(t, simpostgres.Options{Schema: "create table plans (name text unique, ended timestamptz); insert into plans values ('free')"})
-	switching := func(isAtomic bool) opener {
-		const end = "update plans set ended = coalesce(ended, now()) where name = 'free'"
-		return postgresFlow(server, guarded(isAtomic, end, "insert into plans values ('pro') on conflict do nothing"), "/upgrade")
+	server := twins.Postgres(t, simpostgres.Options{Schema: `create table plans (name text unique, ended timestamptz, gone bool default false);
+		insert into plans values ('free')`})
+	for _, mark := range []string{"ended = coalesce(ended, now())", "gone = true"} {
+		switching := func(isAtomic bool) opener {
+			end := "update plans set " + mark + " where name = 'free'"
+			return postgresFlow(server, guarded(isAtomic, end, "insert into plans values ('pro') on conflict do nothing"), "/upgrade")
+		}
+		found := wantFindings(t, only(faults.LoseCall), switching(false), "POST /upgrade stops halfway and loses plans")
+		mustContain(t, found[0].FullPlan, "tried-once")
+		wantPass(t, only(faults.LoseCall), switching(true), "")
 	}
-	found := wantFindings(t, only(faults.LoseCall), switching(false), "POST /upgrade stops halfway and loses plans")
-	mustContain(t, found[0].FullPlan, "tried-once")
-	wantPass(t, only(faults.LoseCall), switching(true), "")
+}
+
+// A crash loses the time in both twins. Only the one that reports a failed write needs it.
+func TestTimeWhoseWriteMayFailIsOnlyNamed(t *testing.T) {
+	visiting := func(needsTime bool) opener {
+		return flowing{flow: posting("/signup", "/visit"), serve: func(_ context.Context, db *redis.Client, path string) (string, error) {
+			now := time.Now().Format(time.RFC3339Nano)
+			if path == "/signup" {
+				return "", do(db, "hsetnx", "user", "seen", now).Err()
+			}
+			if added, err := do(db, "sadd", "visits", 17).Int(); added == 0 {
+				return "", err
+			}
+			if err := do(db, "hset", "user", "seen", now).Err(); needsTime {
+				return "", err
+			}
+			return "", nil
+		}}.open
+	}
+	wantPass(t, failedCalls, visiting(false), "redis:user.seen")
+	wantPass(t, failedCalls, ignoring(visiting(false), "redis:user.seen"), "")
+	mustContain(t, fmt.Sprint(wantFindings(t, only(faults.Crash), visiting(true), "POST /visit stops halfway and loses redis:user")[0].Harms), "keeps its old value")
+}
+
+func TestAmountThatARetryRaisesByOneIsImportant(t *testing.T) {
+	server := twins.Postgres(t, simpostgres.Options{Schema: `create table done (n int unique); create table likes (post int unique, n int);
+		create table cards (attempts int, credit int, changed timestamptz); insert into cards values (0, 30, now())`})
+	for _, statement := range []string{
+		"update cards set attempts = attempts + 1, changed = now()",
+		"update cards set credit = credit - 30",
+		"insert into likes values (7, 1) on conflict (post) do update set n = likes.n + 1",
+	} {
+		found := findingsOf(t, likely(faults.LoseCall), postgresFlow(server, func(conn *pgx.Conn, r *http.Request) error {
+			if err := conn.QueryRow(r.Context(), "select n from done").Scan(new(int)); !errors.Is(err, pgx.ErrNoRows) {
+				return err
+			}
+			return guarded(false, statement, "insert into done values (1) on conflict do nothing")(conn, r)
+		}, "/reward"))
+		isOfRetry := func(f simtest.CrashFinding) bool { return f.Severity == "told success" }
+		if !slices.ContainsFunc(found, isOfRetry) {
+			t.Errorf("%s has %+v", statement, found)
+		}
+	}
 }
 
 func TestWorkerMustStillPollAfterTheFaults(t *testing.T) {
@@ -173,7 +219,7 @@ func TestAnswerThatTheFlowRejectsIsNoSuccess(t *testing.T) {
 
 func TestAnswerMaySayHowLongItTookUnderAnyName(t *testing.T) {
 	for _, hasJitter := range []bool{false, true} {
-		wantPass(t, only(faults.LoseCall, faults.Stall), flowing{flow: posting("/pay"), serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+		open := flowing{flow: posting("/pay"), serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
 			began := time.Now()
 			if hasJitter {
 				time.Sleep(time.Duration(began.UnixMilli()%997) * time.Microsecond)
@@ -182,7 +228,9 @@ func TestAnswerMaySayHowLongItTookUnderAnyName(t *testing.T) {
 				time.Sleep(200 * time.Millisecond)
 			}
 			return fmt.Sprintf(`{"micros": %d}`, time.Since(began).Microseconds()), nil
-		}}.open, "POST /pay.body.micros")
+		}}.open
+		wantPass(t, only(faults.LoseCall, faults.Stall), open, "POST /pay.body.micros")
+		wantPass(t, only(faults.LoseCall, faults.Stall), ignoring(open, "POST /pay.body.micros"), "")
 	}
 }
 

@@ -90,13 +90,14 @@
 //     explain. In a late answer, only a fall to 0 shows that. Any other change cannot be compared,
 //     nor can the rest of an answer that has other words, another flag or another status.
 //
-// A count that has risen by one for each further try is only a minor finding if the step does other
-// work too, and so is a field that only a failed try fills in. Under an idempotency key, a repeated
-// row is minor if a plain repeat adds it while it skips other work, as with a log of requests.
+// A count that has risen by one for each further try is an undecided finding if the step adds its
+// record or changes other fields of it, and writes to that table more than once. So is a field of
+// such a record that only a failed try fills in. Under an idempotency key, a repeated row is minor
+// if a plain repeat adds it while it skips other work, as with a log of requests.
 //
 // In the row "without a retry", no table may end with fewer records, and no file with fewer bytes,
-// than it has both before and after the step. Nor may an earlier record get the time that the step
-// sets in it, while the records that the step adds to that table are missing.
+// than it has both before and after the step. Nor may an earlier record get the time, the flag or
+// the status that the step sets in it, while the records that it adds to that table are missing.
 //
 // A restart of idle programs that only adds records is a minor finding. It is important if it
 // deletes data, or overwrites what Setup or a step has written.

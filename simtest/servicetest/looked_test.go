@@ -227,7 +227,7 @@ func TestAnswerThatMaySayWhatWentWrongIsNamed(t *testing.T) {
 	}
 }
 
-func TestStoredMeasureIsBookkeepingOnlyIfTheReferenceLacksIt(t *testing.T) {
+func TestStoredMeasureIsUndecidedOnlyIfTheReferenceLacksIt(t *testing.T) {
 	storing := func(field string, usual, afterError any) opener {
 		return onRedisFlow(func(db *redis.Client, _ string) error {
 			value := usual
@@ -238,7 +238,7 @@ func TestStoredMeasureIsBookkeepingOnlyIfTheReferenceLacksIt(t *testing.T) {
 		}, "/import")
 	}
 	timed := storing("took_ms", 0, 200)
-	if text := printed(t, failedCalls, timed); !strings.Contains(text, "left behind") || strings.Contains(text, "ignore redis") {
+	if text := printed(t, failedCalls, timed); !strings.Contains(text, "undecided") || strings.Contains(text, "ignore redis") {
 		t.Error(text)
 	}
 	wantPass(t, failedCalls, ignoring(timed, "redis:import.took_ms"), "")

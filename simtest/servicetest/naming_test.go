@@ -71,7 +71,7 @@ func TestCommandTellsARarerCauseFromTheRace(t *testing.T) {
 	mustContain(t, answered(t, options, twin(true)), "gone: "+name, "beside it: POST /comment repeats redis:pages (at least once, unknown result of redis)")
 }
 
-func TestCounterOfRetriesIsMinorButAnAmountIsNot(t *testing.T) {
+func TestCountInAJobIsUndecidedIfEachTryAddsOne(t *testing.T) {
 	counting := func(field string, step int) opener {
 		return flowing{
 			flow: posting("/jobs"), every: 2 * time.Second,
@@ -87,7 +87,7 @@ func TestCounterOfRetriesIsMinorButAnAmountIsNot(t *testing.T) {
 	}
 	options := likely(faults.LoseCall)
 	for _, field := range []string{"retry_count", "balance"} {
-		for step, class := range map[int]string{1: "left behind", 45: "told success"} {
+		for step, class := range map[int]string{1: "undecided", 45: "told success"} {
 			if found := findingsOf(t, options, counting(field, step))[0]; found.Severity != class || found.Ignore != nil {
 				t.Error(found.Story())
 			}
@@ -202,7 +202,7 @@ func TestStatisticOfEachStartIsNotBlamedOnAStep(t *testing.T) {
 	if bug := found[0]; bug.Name != "POST /signup stops halfway and loses redis:profile" || bug.IsMinor || len(bug.Harms) != 1 {
 		t.Errorf("the bug: %+v", bug)
 	}
-	if note := found[1]; note.Name != "the start leaves extra redis:statistics" || !note.IsMinor || !slices.Equal(note.Ignore, []string{"redis:statistics"}) {
+	if note := found[1]; note.Name != "the start leaves extra redis:statistics" || !note.IsMinor || note.Ignore != nil {
 		t.Errorf("the statistic: %+v", note)
 	}
 	mustShow(t, printedWithV(t, likely(faults.Crash), halfDone), `finding 2: the start leaves extra redis:statistics

@@ -165,6 +165,27 @@ func TestEachDatabaseOfARealRedisIsPartOfTheState(t *testing.T) {
 	}, "a repeat of POST /pay affects redis:first, redis:last")
 }
 
+func TestValidatorOfMongoDBIsPartOfTheState(t *testing.T) {
+	program := func(fixed bool) opener {
+		return func(*simtest.World) servicetest.Service {
+			return api(func(p *simtest.Process, _ http.ResponseWriter, r *http.Request) error {
+				db := simmongo.Database(p)
+				_, err := db.Collection("orders").InsertOne(r.Context(), bson.M{"_id": 1, "cents": 5})
+				isRepeat := mongo.IsDuplicateKeyError(err)
+				if err == nil || (isRepeat && fixed) {
+					validator := bson.M{"cents": bson.M{"$gt": 0}}
+					err = db.RunCommand(r.Context(), bson.D{{Key: "collMod", Value: "orders"}, {Key: "validator", Value: validator}}).Err()
+				} else if isRepeat {
+					return nil
+				}
+				return err
+			}, "/pay")
+		}
+	}
+	mustContain(t, printed(t, likely(faults.Crash), program(false)), "schema lacks its definition", `object "options", object_name "orders"`)
+	wantOutcomes(t, likely(faults.Crash), program(true))
+}
+
 func TestIndexOfMongoDBIsPartOfTheState(t *testing.T) {
 	program := func(fixed bool) opener {
 		return func(*simtest.World) servicetest.Service {

@@ -192,8 +192,8 @@ func TestPartOfABodyThatMayBeInALogIsNamed(t *testing.T) {
 	}
 	const name = "PUT /report stores a part of its body in redis:requests"
 	wantFindings(t, likely(), storing(false), name)
-	wantPass(t, likely(), storing(true), "redis:requests")
-	wantPass(t, likely(), ignoring(storing(true), "redis:requests"), "")
+	wantPass(t, likely(), storing(true), "redis:requests.value")
+	wantPass(t, likely(), ignoring(storing(true), "redis:requests.value"), "")
 }
 
 func TestTheAnswerShowsWhetherAStepWithOnlyALogHasNoticedABrokenBody(t *testing.T) {
@@ -207,8 +207,8 @@ func TestTheAnswerShowsWhetherAStepWithOnlyALogHasNoticedABrokenBody(t *testing.
 		}), "text/plain", uploaded)
 	}
 	wantFirst(t, likely(), storing(false), "PUT /report stores a part of its body in redis:requests", "stuck")
-	wantPass(t, likely(), storing(true), "redis:requests")
-	wantPass(t, likely(), ignoring(storing(true), "redis:requests"), "")
+	wantPass(t, likely(), storing(true), "redis:requests.value")
+	wantPass(t, likely(), ignoring(storing(true), "redis:requests.value"), "")
 }
 
 func TestFilesOfAProcessOutsideTheServiceAreOnlyNamed(t *testing.T) {

@@ -33,10 +33,10 @@ var (
 )
 
 // Experiment is a control run of an application. It sends each request once and in order, and
-// changes only the time of the requests, or restarts idle programs.
+// changes only the time of the requests, restarts idle programs, or fails one write.
 type Experiment struct {
 	Timetable Timetable
-	Restarts  []faults.Fault
+	Faults    []faults.Fault
 }
 
 // Place identifies a request of a flow in every run. A step has its index, and no Read. A read has

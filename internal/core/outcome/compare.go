@@ -238,7 +238,8 @@ func changeOf(r Record, changes ...change) Difference {
 		r.Fields = withOnce(r.Fields, c.path)
 		r.Changes = withOnce(r.Changes, c.kind)
 		r.ByField = append(r.ByField, FieldChange{clauseOf(c), c.rise == 1})
-		r.SetsTime = r.SetsTime || (c.setsTime && c.kind == IsSet)
+		r.IsMarked = r.IsMarked || c.marks
+		r.HasRisen = r.HasRisen || (c.rise > 0 && !c.fillsBlank)
 		r.IsShorter = r.IsShorter || c.isShorter
 		r.HasLink = r.HasLink || c.isLink
 	}
@@ -256,11 +257,11 @@ func isTally(changes []change) bool {
 func triesOf(changes []change) (tries float64) {
 	for _, c := range changes {
 		switch {
-		case c.wasBlank && c.kind != OtherWord && !c.isLink:
+		case c.fillsBlank:
 			tries = max(tries, 1)
 		case c.rise >= 1:
 			tries = max(tries, c.rise)
-		case !c.movesTime:
+		case !c.movesTime && !(c.setsTime && c.marks):
 			return 0
 		}
 	}

@@ -19,8 +19,6 @@ type Finding struct {
 	Causes []Cause
 	// Sightings has the one that matters most first.
 	Sightings []Sighting
-	// harmed has the tables and fields that some finding of the same table is about.
-	harmed []string
 }
 
 // Sighting is the part of one verdict that belongs to a finding.
@@ -104,10 +102,8 @@ func Group(verdicts []*Verdict) (all []*Finding) {
 			findings[at].add(index, v, i)
 		}
 	}
-	harmed := harmedIn(all)
 	for _, f := range all {
 		f.finish()
-		f.harmed = harmed
 	}
 	slices.SortFunc(all, func(a, b *Finding) int {
 		return cmp.Or(cmp.Compare(b.Status, a.Status), worseFirst(a.Sightings[0], b.Sightings[0]), compareOrigins(a.Origins[0], b.Origins[0]))

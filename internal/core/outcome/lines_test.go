@@ -1,7 +1,6 @@
 package outcome
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
@@ -33,21 +32,6 @@ func TestAKnownLineNeverJoinsTheCausesOfTwoHarms(t *testing.T) {
 	for cause, want := range map[injection.Cause]Status{injection.Crash: Known, injection.FailedCall: NotApproved} {
 		if got := lines.Judge(extra("users", cause).Ending).Status; got != want {
 			t.Errorf("a surplus user when %v has the status %v, want %v", Cause{Kind: cause}, got, want)
-		}
-	}
-}
-
-func TestNoIgnoreIsAdvisedForAFieldThatAFindingIsAbout(t *testing.T) {
-	retried := Symptom{Origin: Origin{Shape: Alters, Step: "POST /guess", Effect: "codes"}}
-	retried.AsBookkeeping("codes", "codes.attempts")
-	raced := Symptom{Origin: Origin{Shape: Races, Step: "POST /guess", Rival: "itself", Effect: "codes"}}
-	for field, want := range map[string][]string{"attempts": nil, "uses": {"codes.attempts"}} {
-		var advised []string
-		for _, f := range Group([]*Verdict{verdictWith(retried, "codes", "attempts", injection.Crash), verdictWith(raced, "codes", field, injection.NoFault)}) {
-			advised = append(advised, f.IgnoreLines()...)
-		}
-		if !slices.Equal(advised, want) {
-			t.Errorf("with a race on %s, the advice is to ignore %q", field, advised)
 		}
 	}
 }

@@ -58,7 +58,7 @@ type Difference struct {
 }
 
 // Uncompared is Difference.Tolerated for a value that may be right or wrong. The test then passes
-// only in part, unless the user has ignored the difference's Source.
+// only in part, unless the user has ignored its Names, or its Source if it has no records.
 const Uncompared = "a fault or a delay may be a good reason for its other value"
 
 // Record is one that differs.
@@ -81,8 +81,10 @@ type Record struct {
 	// Tries is the number of further tries that could explain those fields, if each try raises a
 	// count by one, and may fill in what the reference leaves blank. It is 0 if none could.
 	Tries float64 `json:",omitempty"`
-	// SetsTime says that one of them has a time, and has nothing in the reference.
-	SetsTime bool `json:",omitempty"`
+	// HasRisen says that one of them is higher than a number other than 0.
+	HasRisen bool `json:",omitempty"`
+	// IsMarked says that one of them has got a time, another word or the other value of a flag.
+	IsMarked bool `json:",omitempty"`
 	// IsShorter says that one of them has a lower number, or only the start of its text.
 	IsShorter bool `json:",omitempty"`
 	// Expires says that the record has a TTL.

@@ -96,3 +96,6 @@ func (f *Form) NotRenewed(renewals []Renewal, before, end Listing) (all []Differ
 	}
 	return all
 }
+
+// KeepsOldTime reports whether a difference is a time that a step has not renewed.
+func (d Difference) KeepsOldTime() bool { return d.Kind == NotReplaced && d.Records[0].IsOfTimes }

@@ -32,10 +32,6 @@ type Symptom struct {
 	// IsOfTwoUsers says that it needs another user, or AVariant. Only an approval that says so
 	// covers it.
 	IsOfTwoUsers bool
-	// IsBookkeeping says that it only tells of a retry or of a restart. Ignorable then has the
-	// tables or fields that can be ignored without hiding anything else.
-	IsBookkeeping bool
-	Ignorable     []string
 	// IsOfRestart says that a control run which only restarts has it too.
 	IsOfRestart bool
 	// IsOfRepeat says that the step has it without any fault, if it is sent twice.
@@ -49,7 +45,7 @@ type Symptom struct {
 // IsPlainRepeat reports whether the symptom only shows that its step has no idempotency key. All
 // those of a test are one finding, since one decision about its API covers them.
 func (s Symptom) IsPlainRepeat() bool {
-	return s.Collective == PlainRepeats && !s.IsBookkeeping && !s.Severity.IsImportant()
+	return s.Collective == PlainRepeats && !s.Severity.IsImportant()
 }
 
 // scope is what its approval has after "in:".

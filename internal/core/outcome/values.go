@@ -31,8 +31,11 @@ type change struct {
 	movesTime bool
 	// rise is by how much the run's number exceeds that of the reference, or 0.
 	rise float64
-	// wasBlank says that the reference has nothing there, or 0.
-	wasBlank bool
+	// fillsBlank says that the reference has nothing there or 0, and the run a text, an item or a
+	// positive number.
+	fillsBlank bool
+	// marks is Record.IsMarked.
+	marks bool
 	// isShorter says that the run has a lower number, or only the start of the text.
 	isShorter bool
 	// isLink says that the field refers to another record.
@@ -58,6 +61,8 @@ var (
 )
 
 func isWord(text string) bool { return len(text) <= 30 && plainWord.MatchString(text) }
+
+func isFlag(text string) bool { return slices.Contains([]string{"0", "1", "true", "false"}, text) }
 
 // isUnset also holds for the zero value of a time in Go.
 func isUnset(text string) bool { return text == "" || strings.HasPrefix(text, "0001-01-01") }
@@ -113,7 +118,7 @@ func (f *Form) changes(source string, pair [2]*thing, always bool) (all []change
 			all = append(all, change{column: c, kind: Lacks, details: details, diff: f.diffOfRecords("-", source, paired.missing)})
 		}
 		for _, item := range paired.extra {
-			extra := change{column: c, kind: HasAnother, details: []string{"", "item"}, wasBlank: len(wanted) == 0, diff: f.diffOfRecords("+", source, []*thing{item})}
+			extra := change{column: c, kind: HasAnother, details: []string{"", "item"}, fillsBlank: len(wanted) == 0, diff: f.diffOfRecords("+", source, []*thing{item})}
 			if slices.ContainsFunc(wanted, func(other *thing) bool { return isSame(item, other) }) {
 				extra.kind = Repeats
 				extra.details = []string{"an ", "item"}
@@ -129,10 +134,11 @@ func (f *Form) changed(c column, want, got string, hasNull bool) change {
 	result := change{column: c, isOrder: want != "" && sortedWords(want) == sortedWords(got)}
 	result.setsTime = (want == aTime && isUnset(got)) || (got == aTime && isUnset(want))
 	result.movesTime = isTime(want) && isTime(got)
-	result.wasBlank = isZero(want)
 	result.isLink = want == anID || got == anID
 	wanted, wantErr := strconv.ParseFloat(want, 64)
 	have, gotErr := strconv.ParseFloat(got, 64)
+	result.marks = (got == aTime && isUnset(want)) || (isFlag(want) && isFlag(got))
+	result.fillsBlank = isZero(want) && !isZero(got) && have >= 0 && !result.isLink && !result.setsTime
 	result.isShorter = strings.HasPrefix(want, got) || (wantErr == nil && gotErr == nil && have < wanted) || isBriefer(got, want)
 	switch {
 	case isUnset(got):
@@ -140,6 +146,7 @@ func (f *Form) changed(c column, want, got string, hasNull bool) change {
 	case f.isSayable(c, got) && f.isSayable(c, want):
 		result.kind = OtherWord
 		result.details = []string{literal(got), literal(want)}
+		result.marks = true
 		return result
 	case isUnset(want):
 		result.kind = IsSet

@@ -137,6 +137,16 @@ func (v *Verdict) StatusOf(symptom int) Status {
 	return NotApproved
 }
 
+// Tolerated returns the differences that pass although no line covers them.
+func (v *Verdict) Tolerated() (o Outcome) {
+	for i, s := range v.Symptoms {
+		if d := v.Outcome[s.Of]; d.Tolerated != "" && v.ruleOf(i) == nil {
+			o = append(o, d)
+		}
+	}
+	return o
+}
+
 // ruleOf returns the rule with the narrowest cause among those that cover a symptom, or nil. If an
 // approval and a known line are equally narrow, the symptom is a known bug.
 func (v *Verdict) ruleOf(symptom int) (decisive *rule) {

@@ -108,9 +108,6 @@ func (f *Finding) inOneLine() string {
 	if f.lead.Collective == outcome.PlainOverlaps {
 		return text + ". Harmless? " + f.linesFor(outcome.Approve)[0]
 	}
-	if f.lead.IsBookkeeping && len(f.Ignore) > 0 {
-		return text + ". Only bookkeeping? " + strings.Join(f.ignoreLines(), ", ")
-	}
 	var steps []string
 	for _, o := range f.others {
 		if o.Step != f.lead.Origin.Step && !slices.Contains(steps, o.Step) {

@@ -71,7 +71,7 @@ func (t *Table) findingOf(group *outcome.Finding, runs []example) Finding {
 			What: run.What, Ending: run.ending.Line(), FullPlan: run.trial.Key(),
 		},
 		Crash: writeOf(plainest.Symptoms()), Name: outcome.NameOf(group.Origins), IsKnown: group.Status == outcome.Known,
-		Harms: plainest.Harms(), Known: group.KnownLine(), Approved: group.ApproveLines(), Ignore: group.IgnoreLines(),
+		Harms: plainest.Harms(), Known: group.KnownLine(), Approved: group.ApproveLines(),
 		Severity: lead.Severity.String(), IsMinor: !lead.Severity.IsImportant(), lead: lead, cause: plainest.Cause(),
 		example: run.ending, recordedAs: group.RecordedAs(), checkedAs: lead.Origin.Name() + lead.Label(plainest.Cause()),
 		harm: window.Harm{Subjects: plainest.Outcome().Subjects(), Peer: plainest.Cause().Peer, IsLoss: shape == outcome.Stops || shape == outcome.Loses},

@@ -156,10 +156,15 @@ func toleratedIn(verdicts []Verdict) map[string][]string {
 			if harm.ending == nil {
 				continue
 			}
-			for _, d := range harm.ending.Outcome {
-				source := cmp.Or(d.Source, "the answers")
-				if d.Tolerated != "" && !slices.Contains(sources[d.Tolerated], source) {
-					sources[d.Tolerated] = append(sources[d.Tolerated], source)
+			for _, d := range harm.ending.Tolerated() {
+				names := []string{cmp.Or(d.Source, "the answers")}
+				if d.Tolerated == outcome.Uncompared && len(d.Records) > 0 { // so that a line ignores no more than it must
+					names = d.Names()
+				}
+				for _, name := range names {
+					if !slices.Contains(sources[d.Tolerated], name) {
+						sources[d.Tolerated] = append(sources[d.Tolerated], name)
+					}
 				}
 			}
 		}

@@ -69,7 +69,7 @@ func (u *Usuals) experiment(e history.Experiment, trial search.Trial, scene stri
 	if isKnown {
 		return o
 	}
-	request := runner.Aside(faults.Plan{Scene: scene, Faults: e.Restarts}, trial.Seed)
+	request := runner.Aside(faults.Plan{Scene: scene, Faults: e.Faults}, trial.Seed)
 	request.Timetable = e.Timetable
 	if control, err := simulate(request); err == nil && control.Run != nil {
 		o = control.Run.OfExperiment

@@ -49,7 +49,7 @@ type Finding struct {
 	// of servicetest.Service with those names, or follow the verb in the file.
 	Known    string   `json:"known,omitempty"`
 	Approved []string `json:"approved,omitempty"`
-	// Ignore has the tables and fields of it that only tell of a retry or of a restart.
+	// Ignore is set only in a stored report. No run advises ignoring what a finding is about.
 	Ignore []string `json:"ignore,omitempty"`
 	// Note says what is special about it, or is empty.
 	Note string `json:"note,omitempty"`

@@ -115,15 +115,7 @@ func (f Finding) Meaning() string {
 // Choices has the lines that would let the test pass with the finding.
 func (f Finding) Choices() string {
 	approvals := firstOf(f.linesFor(outcome.Approve), maxApprovals, "lines, which FENCEPOST_APPROVE=1 writes")
-	approvals = append(f.ignoreLines(), approvals...)
 	return labelled(outcome.KnowLabel, f.linesFor(outcome.Know)...) + labelled(outcome.ApproveLabel, approvals...)
-}
-
-func (f Finding) ignoreLines() (lines []string) {
-	for _, name := range f.Ignore {
-		lines = append(lines, outcome.Ignore+" "+name)
-	}
-	return lines
 }
 
 func (f Finding) linesFor(verb string) (lines []string) {

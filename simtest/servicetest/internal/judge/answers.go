@@ -86,7 +86,9 @@ func (l *Library) wrongAnswer(got *observed.Observation, s observed.Step, index 
 	}
 	for _, path := range l.unstoredFields(got, s, index, usual) {
 		d := outcome.WrongAnswer.Of(s.Name, path).Because("its value is stored nowhere, whereas each run without faults has stored the one that it answers with")
-		add(d, path, mayStoreAnother(got))
+		// A correct program may have stored the request ID of an earlier try, the token of one that
+		// has ended late, or the name that a process has taken at its restart.
+		add(d, path, isInterrupted(got))
 	}
 	return wrong, tolerated
 }

@@ -80,15 +80,16 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 			j.End = l.ofOverlap(got, want, control, j.End)
 		}
 		if len(j.End) == 0 {
-			j.End = l.notRenewed(got, want.AnyOf)
+			j.End = halted(got)
 		}
 		if len(j.End) == 0 {
-			j.End = halted(got)
+			j.End = l.notRenewed(got, want.AnyOf)
 		}
 		if !want.IsContest() { // the flow's own order has those of the course too
 			j.Course = l.course(got, want)
 		}
-		if len(j.End) == 0 { // or else the answers may only follow from the state
+		isCompared := func(d outcome.Difference) bool { return d.Tolerated != outcome.Uncompared }
+		if !slices.ContainsFunc(j.End, isCompared) { // or else the answers may only follow from the state
 			j.Course = append(j.Course, l.wrongAnswers(got, want.AnyOf)...)
 		}
 		l.addHang(&j, got, want)

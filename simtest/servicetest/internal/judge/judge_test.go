@@ -223,7 +223,7 @@ func TestValueThatTheVersionsWriteDifferentlyIsStillJudged(t *testing.T) {
 
 	inFlight := scene.Mixture{Alone: alone, InFlight: [][]scene.Controlled{{{Deploy: "old", Control: "old"}, {Deploy: "new", Control: "old"}}}}
 	wantKinds(t, judge(inFlight, "10"))
-	if got := judge(inFlight, "25"); len(got) != 1 || got[0].Tolerated != outcome.Uncompared || got[0].Source != "accounts.points" {
+	if got := judge(inFlight, "25"); len(got) != 1 || got[0].Tolerated != outcome.Uncompared || !slices.Equal(got[0].Names(), []string{"accounts.points"}) {
 		t.Errorf("got %+v, want a field that cannot be compared", got)
 	}
 }

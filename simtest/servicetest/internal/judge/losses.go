@@ -39,15 +39,19 @@ func destroyed(got *observed.Observation, before, after *Reference) outcome.Outc
 	})
 }
 
-// retired is destroyed for a soft delete. It finds the earlier records that have got the time which
-// the step sets, in a source that lacks the records which the step adds in their place.
+// retired is destroyed for a soft delete. It finds the earlier records that have got the time, the
+// flag or the status which the step sets, in a source that lacks the records which the step adds in
+// their place.
 func retired(got *observed.Observation, before, after *Reference) outcome.Outcome {
 	form, earlier := before.Form, before.Ends[0]
 	whole := form.Compare(earlier, earlier, form.Apply(after.Plain.State))
 	made := form.Compare(earlier, earlier, form.Apply(got.State))
+	isMarkedAsInStep := func(r outcome.Record) bool {
+		isSame := func(usual outcome.Record) bool { return usual.Is == r.Is }
+		return r.IsMarked && slices.ContainsFunc(whole, func(d outcome.Difference) bool { return slices.ContainsFunc(d.Records, isSame) })
+	}
 	return filter(made, func(d outcome.Difference) bool {
-		isAsInStep := slices.ContainsFunc(d.Records, func(r outcome.Record) bool { return r.SetsTime }) && slices.Contains(whole.Clauses(), d.Line)
-		return isAsInStep && surplusIn(made, d.Source) == 0 && surplusIn(whole, d.Source) > 0
+		return slices.ContainsFunc(d.Records, isMarkedAsInStep) && surplusIn(made, d.Source) == 0 && surplusIn(whole, d.Source) > 0
 	})
 }
 

@@ -55,8 +55,7 @@ func (l *Library) againstMixture(got *observed.Observation, m *scene.Mixture, le
 func (l *Library) novelValues(got *observed.Observation, m *scene.Mixture, common *outcome.Common, deploys []outcome.Listing) outcome.Outcome {
 	if len(m.InFlight) > 0 {
 		novel := common.Novel(append(l.statesNamed(m.Alone), deploys...), got.State)
-		for i, d := range novel {
-			novel[i].Source = d.Subject
+		for i := range novel {
 			novel[i].Tolerated = outcome.Uncompared
 		}
 		return novel

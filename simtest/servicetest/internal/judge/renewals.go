@@ -21,6 +21,13 @@ func (l *Library) notRenewed(got *observed.Observation, id scene.ID) outcome.Out
 			all = append(all, l.Form.NotRenewed(renewals, before, got.State)...)
 		}
 	}
+	// A program that goes on after a failed write may mean it: the time of a last visit and that of
+	// a revocation look alike.
+	for i, d := range all {
+		if d.KeepsOldTime() && got.Disturbance.IsRealFault && !isInterrupted(got) {
+			all[i].Tolerated = outcome.Uncompared
+		}
+	}
 	return outcome.Of(all...)
 }
 

@@ -44,9 +44,7 @@ func (l *Library) unstoredFields(got *observed.Observation, s observed.Step, ind
 	})
 }
 
-// mayStoreAnother reports whether a correct program may have stored another value than it has
-// answered with: the request ID of an earlier try, the token of one that has ended late, or the
-// name that a process has taken at its restart.
-func mayStoreAnother(got *observed.Observation) bool {
+// isInterrupted reports whether a process was hit, or a step has needed another try.
+func isInterrupted(got *observed.Observation) bool {
 	return got.Disturbance.HitsProcess || slices.ContainsFunc(got.Sent(), func(s observed.Step) bool { return s.Copies[0].Tries > 1 })
 }

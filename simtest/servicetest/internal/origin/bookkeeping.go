@@ -10,39 +10,45 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// markBookkeeping overrides the class. It advises no line that ignores the fields, since they may
-// be the application's data all the same.
-func (h harm) markBookkeeping() {
-	if h.needsNoFault() || h.ending.Cause().IsDeploy() || len(h.records) < len(h.items) || !all(h.records, h.countsTries) {
+// markUndecided overrides the class of a harm that a correct program can have too. No run tells a
+// job's attempts from a reward that it adds to its own record in each attempt.
+func (h harm) markUndecided() {
+	if h.needsNoFault() || h.ending.Cause().IsDeploy() || len(h.records) < len(h.items) || !all(h.records, h.mayCountTries) {
 		return
 	}
 	for _, it := range h.records {
 		if it.Severity.IsImportant() {
-			it.AsBookkeeping(it.source())
+			it.Severity = outcome.Undecided
+			it.Fix = outcome.Fix{}
+			it.Sites = []string{"tries in " + it.source()}
 		}
 	}
 }
 
-// countsTries reports whether an item has only counts that have risen by one for each further
-// write, or fields that a run without faults leaves blank. A count that is all that the step does
-// is its work.
-func (h harm) countsTries(it *item) bool {
+// mayCountTries reports whether an item has only counts that have risen by one for each further
+// write, or fields that a run without faults leaves blank. Its record must be one that the step
+// works off: the step adds it or changes its other fields, and comes back to it after it has raised
+// a count. Any other number is the step's work.
+func (h harm) mayCountTries(it *item) bool {
+	mayWriteIt := func(e Effect) bool { return e.Target == "" || state.IsTarget(it.source(), e.Target) }
+	countIn := func(writes []Write) int {
+		return len(slices.DeleteFunc(slices.Clone(writes), func(w Write) bool { return w.IsInferred || !mayWriteIt(w.Effect) }))
+	}
 	surplus := 0
 	for step := start; step < len(h.run.Steps); step++ {
 		for _, effect := range h.run.step(step).Effects {
-			if effect.Target == "" || state.IsTarget(it.source(), effect.Target) {
+			if mayWriteIt(effect) {
 				surplus++
 			}
 		}
-		surplus -= len(h.tracer.task(step).writesTo(it.source()))
+		surplus -= countIn(h.tracer.task(step).Writes)
 	}
-	isOtherWork := func(d outcome.Difference) bool {
-		return slices.ContainsFunc(d.Records, func(r outcome.Record) bool {
-			return d.Source != it.source() || !slices.Equal(r.Fields, it.record.Fields)
-		})
+	isOtherWork := func(r outcome.Record) bool {
+		isOther := func(field string) bool { return !slices.Contains(it.record.Fields, field) }
+		return r.IsMissing() || (!r.IsOfTimes && slices.ContainsFunc(r.Fields, isOther))
 	}
-	isExplained := 0 < it.record.Tries && it.record.Tries <= float64(max(1, surplus))
-	return isExplained && !h.task.lacks(it) && slices.ContainsFunc(h.task.Undone, isOtherWork)
+	isWorkedOff := h.task.count(it.source(), isOtherWork) > 0 && (!it.record.HasRisen || countIn(h.task.Writes) > 1)
+	return isWorkedOff && !h.task.lacks(it) && 0 < it.record.Tries && it.record.Tries <= float64(max(1, surplus))
 }
 
 // Logs returns the sources that record each request of the step. A plain repeat adds a record to

@@ -46,19 +46,11 @@ func (t *tracer) withoutRestart(items []*item) []*item {
 		it.Severity = outcome.ToldSuccess
 		it.Weight = outcome.Detail
 		if t.work.IsBookkeeping(it.source(), *it.record) {
-			it.AsBookkeeping(outcome.TheStart, t.ignorable(it)...)
+			it.Severity = outcome.LeftBehind
+			it.Sites = []string{"bookkeeping of a restart"}
 		}
 	}
 	return filter(items, func(it *item) bool { return !it.IsOfRestart })
-}
-
-// ignorable returns the source of a restart's record, unless a line that ignores it would hide the
-// work of a step. A record that repeats may be a second invoice as well as a line of a log.
-func (t *tracer) ignorable(it *item) []string {
-	if it.difference.Kind == outcome.Repeats || t.work.writers(it.source()) > 0 {
-		return nil
-	}
-	return []string{it.source()}
 }
 
 // IsBookkeeping reports whether a restart does no harm by a record: it adds one, or rewrites one

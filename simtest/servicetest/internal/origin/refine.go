@@ -63,7 +63,7 @@ func (t *tracer) refine(items []*item) {
 				it.Collective = outcome.PlainRepeats
 			}
 		}
-		h.markBookkeeping()
+		h.markUndecided()
 	}
 }
 

@@ -129,6 +129,9 @@ func (t *tracer) resent(step int, it *item) outcome.Origin {
 }
 
 func (t *tracer) deployed(step int, it *item) outcome.Origin {
+	if d := it.difference; d.Kind == outcome.WrongAnswer { // of a read, whichever step the deploy has met
+		return outcome.Origin{Shape: outcome.Unrecorded, Step: d.Subject, Effect: d.Line}
+	}
 	if it.record == nil {
 		return t.unrecorded(step, it)
 	}

@@ -261,7 +261,7 @@ func (t Task) shows(w Write) bool {
 // movesOnlyTimes reports whether that difference is no more than a time which the step renews.
 func (t Task) movesOnlyTimes(w Write) bool {
 	return !slices.ContainsFunc(t.Undone, func(d outcome.Difference) bool {
-		return state.IsTarget(d.Source, w.Target) && (d.Kind != outcome.NotReplaced || !d.Records[0].IsOfTimes)
+		return state.IsTarget(d.Source, w.Target) && !d.KeepsOldTime()
 	})
 }
 

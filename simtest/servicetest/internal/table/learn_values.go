@@ -56,15 +56,18 @@ func (l *learner) learnRenewals(survey *observed.Observation) {
 			}
 		}
 		renewals := slices.DeleteFunc(l.Library.Form.Renewals(courses...), func(r outcome.Renewal) bool {
-			return !slices.ContainsFunc(slices.Concat(step.Handling, step.Background), func(c observed.Call) bool {
-				isOpaque := c.Target == "" || c.OnFile != "" // as a script is
-				return c.Period == 0 && (c.IsDurable || c.OnFile != "") && (isOpaque || state.IsTarget(r.Source(), c.Target))
-			})
+			return !slices.ContainsFunc(slices.Concat(step.Handling, step.Background), func(c observed.Call) bool { return mayWriteTo(c, r.Source()) })
 		})
 		if len(renewals) > 0 {
 			l.Library.Renewals[i] = renewals
 		}
 	}
+}
+
+// mayWriteTo leaves out the calls that a timer makes.
+func mayWriteTo(c observed.Call, source string) bool {
+	isOpaque := c.Target == "" || c.OnFile != "" // as a script is
+	return c.Period == 0 && (c.IsDurable || c.OnFile != "") && (isOpaque || state.IsTarget(source, c.Target))
 }
 
 // learnTimed finds the numbers in answers that are other ones in the slow survey.
