@@ -105,7 +105,7 @@ func TestCourseShowsWhatTheStateDoesNot(t *testing.T) {
 	want := scene.References{AnyOf: inOrder, Repeats: []scene.ID{"twice"}}
 	got := run(pay, paid)
 	got.Steps[0].Copies = append(got.Steps[0].Copies, observed.Copy{IsAccepted: true, RefusedAt: 2 * time.Minute})
-	got.ReusedKeys = []string{"POST bank.example/charge"}
+	got.ReusedKeys = []observed.ReusedKey{{Source: "POST bank.example/charge"}}
 	course := func(after observed.Disturbance) outcome.Outcome {
 		got.Disturbance = after
 		return slices.Concat(l.Judge(got, want, Control{}).Course...)
@@ -154,7 +154,7 @@ func TestVersionsExemptOnlyTheRecordsInWhichTheyDiffer(t *testing.T) {
 func TestDeployThatReusesAKeyHasAnOutcome(t *testing.T) {
 	l := libraryOf(reference("old", run(pay, paid)), reference("new", run(pay, paid)))
 	got := run(pay, paid)
-	got.ReusedKeys = []string{"POST bank.example/charge"}
+	got.ReusedKeys = []observed.ReusedKey{{Source: "POST bank.example/charge"}}
 	deploy := scene.References{Mixture: &scene.Mixture{Alone: []scene.ID{"old", "new"}, Unchanged: "old"}}
 	wantKinds(t, l.Judge(got, deploy, Control{}).End, outcome.ReusesKey)
 }
@@ -192,5 +192,38 @@ func TestStatusThatOnlyStandsForAnErrorIsExplained(t *testing.T) {
 	}
 	if diff := diffWith(401); diff != "" {
 		t.Errorf("a plain refusal is told as %q", diff)
+	}
+}
+
+func TestDeployMustKeepTheAnswersThatBothVersionsGive(t *testing.T) {
+	reading := func(body, row string) *observed.Observation {
+		o := run(pay, row)
+		o.Reads = []observed.Step{{Route: "GET /orders", Reply: history.Reply{Status: 200, Body: body}}}
+		return o
+	}
+	l := libraryOf(reference("old", reading(`{"count": 1, "api": 1}`, paid)), reference("new", reading(`{"count": 1, "api": 2}`, cancelled)))
+	deploy := scene.References{Mixture: &scene.Mixture{Alone: []scene.ID{"old", "new"}, Unchanged: "old"}}
+	wantKinds(t, l.Judge(reading(`{"count": 1, "api": 3}`, paid), deploy, Control{}).End)
+	wantKinds(t, l.Judge(reading(`{"count": 0, "api": 2}`, paid), deploy, Control{}).End, outcome.WrongAnswer)
+}
+
+func TestValueThatTheVersionsWriteDifferentlyIsStillJudged(t *testing.T) {
+	points := func(n string) *observed.Observation { return run(pay, `accounts {"name": "kim", "points": `+n+`}`) }
+	l := libraryOf(reference("old", points("10")), reference("new", points("15")), reference("old twice", points("20")), reference("new twice", points("30")))
+	judge := func(m scene.Mixture, n string) outcome.Outcome {
+		m.Unchanged = "old"
+		return l.Judge(points(n), scene.References{Mixture: &m}, Control{}).End
+	}
+	alone := []scene.ID{"old", "new"}
+	repeated := scene.Mixture{Alone: alone, Once: []scene.ID{"old", "new", "new", "old"}}
+	wantKinds(t, judge(repeated, "15"))
+	wantKinds(t, judge(repeated, "25"), outcome.OtherValue)
+	repeated.Alone = []scene.ID{"old twice", "new twice"} // then each copy adds its version's points
+	wantKinds(t, judge(repeated, "25"))
+
+	inFlight := scene.Mixture{Alone: alone, InFlight: [][]scene.Controlled{{{Deploy: "old", Control: "old"}, {Deploy: "new", Control: "old"}}}}
+	wantKinds(t, judge(inFlight, "10"))
+	if got := judge(inFlight, "25"); len(got) != 1 || got[0].Tolerated != outcome.Uncompared || !slices.Equal(got[0].Names(), []string{"accounts.points"}) {
+		t.Errorf("got %+v, want a field that cannot be compared", got)
 	}
 }

@@ -29,12 +29,14 @@ type Observation struct {
 	IsRestless bool
 	// Replies has each answer with its body, if the application has caches.
 	Replies []state.Record
-	// ReusedKeys has the sources of the calls that have repeated a key with another body.
-	ReusedKeys []string
+	// ReusedKeys has one for each source.
+	ReusedKeys []ReusedKey
 	// Held counts the locks and transactions that idle connections have kept while the run settled.
 	Held map[string]int
 	// Deadlock is the first statement that has ended in one, or nil.
 	Deadlock *history.Call
+	// Neglected has the duties that a live program has not met after the faults.
+	Neglected []Duty `json:",omitempty"`
 	// Hang is nil unless the client has given up on a request that got no answer.
 	Hang *Hang
 	// Overcome is a request that was stuck without a fault until its timeout, and whose retry has
@@ -162,6 +164,32 @@ func (r *Race) Accepted() (count int) {
 		}
 	}
 	return count
+}
+
+// ReusedKey is an outside call that has the idempotency key of an earlier one, but differs from it
+// in Fields. Diff has their values.
+type ReusedKey struct {
+	Source       string
+	Fields, Diff []string
+	IsRefused    bool
+}
+
+// ReusesKeyIn reports whether a call of a source is among ReusedKeys.
+func (o *Observation) ReusesKeyIn(source string) bool {
+	return slices.ContainsFunc(o.ReusedKeys, func(k ReusedKey) bool { return k.Source == source })
+}
+
+// HasRefusedKey reports whether a host has refused one of those.
+func (o *Observation) HasRefusedKey() bool {
+	return slices.ContainsFunc(o.ReusedKeys, func(k ReusedKey) bool { return k.IsRefused })
+}
+
+// Duty is how a program shows that it still takes work: by a call at one of some points. That is a
+// poll, or with IsReaction a call that follows the last request.
+type Duty struct {
+	Role       string
+	Points     []string
+	IsReaction bool
 }
 
 // Hang has the requests whose last try has timed out.

@@ -1,39 +1,67 @@
 package origin
 
-// Which harms are only the bookkeeping of a retry.
+// Which harms only record a further try. Names say nothing about that: a column "attempts" may be a
+// customer's credit, and a column "epoch" a fencing token.
 
 import (
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// errorField matches the last error, and a counter of errors.
-var errorField = regexp.MustCompile(`(?i)(fail(ure)?s?|errors?|err)(_?(count|made|message|msg|text))?$`)
-
-// markBookkeeping overrides the class.
-func (h harm) markBookkeeping() {
-	if h.needsNoFault() || h.ending.Cause().IsDeploy() || len(h.records) < len(h.items) || !all(h.records, isOfRetry) {
+// markUndecided overrides the class of a harm that a correct program can have too. No run tells a
+// job's attempts from a reward that it adds to its own record in each attempt.
+func (h harm) markUndecided() {
+	if h.needsNoFault() || h.ending.Cause().IsDeploy() || len(h.records) < len(h.items) || !all(h.records, h.mayCountTries) {
 		return
 	}
 	for _, it := range h.records {
-		it.AsBookkeeping(it.source(), fieldsOf(it)...)
+		if it.Severity.IsImportant() {
+			it.Severity = outcome.Undecided
+			it.Fix = outcome.Fix{}
+			it.Sites = []string{"tries in " + it.source()}
+		}
 	}
 }
 
-// isOfRetry holds if only measures and errors of the request differ, and none has fallen.
-func isOfRetry(it *item) bool {
-	isOther := func(field string) bool { return !state.IsMeasure(field) && !errorField.MatchString(field) }
-	hasGrown := !it.record.IsShorter && !hasChange(it, outcome.Lower, outcome.NotSet, outcome.Lacks)
-	return len(it.record.Fields) > 0 && hasGrown && !slices.ContainsFunc(it.record.Fields, isOther)
+// mayCountTries reports whether an item has only counts that have risen by one for each further
+// write, or fields that a run without faults leaves blank. Its record must be one that the step
+// works off: the step adds it or changes its other fields, and comes back to it after it has raised
+// a count. Any other number is the step's work.
+func (h harm) mayCountTries(it *item) bool {
+	mayWriteIt := func(e Effect) bool { return e.Target == "" || state.IsTarget(it.source(), e.Target) }
+	countIn := func(writes []Write) int {
+		return len(slices.DeleteFunc(slices.Clone(writes), func(w Write) bool { return w.IsInferred || !mayWriteIt(w.Effect) }))
+	}
+	surplus := 0
+	for step := start; step < len(h.run.Steps); step++ {
+		for _, effect := range h.run.step(step).Effects {
+			if mayWriteIt(effect) {
+				surplus++
+			}
+		}
+		surplus -= countIn(h.tracer.task(step).Writes)
+	}
+	isOtherWork := func(r outcome.Record) bool {
+		isOther := func(field string) bool { return !slices.Contains(it.record.Fields, field) }
+		return r.IsMissing() || (!r.IsOfTimes && slices.ContainsFunc(r.Fields, isOther))
+	}
+	isWorkedOff := h.task.count(it.source(), isOtherWork) > 0 && (!it.record.HasRisen || countIn(h.task.Writes) > 1)
+	return isWorkedOff && !h.task.lacks(it) && 0 < it.record.Tries && it.record.Tries <= float64(max(1, surplus))
 }
 
-func fieldsOf(it *item) (names []string) {
-	for _, field := range it.record.Fields {
-		names = append(names, it.source()+"."+strings.TrimSuffix(field, "[]"))
+// Logs returns the sources that record each request of the step. A plain repeat adds a record to
+// them, or one to a count, although it skips other work.
+func (t Task) Logs() (sources []string) {
+	isSkipped := func(d outcome.Difference) bool {
+		return d.Kind != outcome.NotReplaced && !slices.Contains(t.Twice.Subjects(), d.Source)
 	}
-	return names
+	for _, d := range t.Twice {
+		isAppended := len(d.Records) > 0 && !d.IsCall && d.Records[0].IsExtra()
+		if (isAppended || d.IsTally()) && slices.ContainsFunc(t.Undone, isSkipped) {
+			sources = append(sources, d.Source)
+		}
+	}
+	return sources
 }

@@ -20,7 +20,7 @@ func (t *tracer) name(group []*item) {
 	isOfClient := t.hasNoFault(first) && !t.mayBeOfReplicas(first)
 	resent := slices.IndexFunc(t.run.Steps, func(s Step) bool { return s.IsResent })
 	switch {
-	case first.difference.Kind == outcome.NoAnswer:
+	case first.difference.Kind == outcome.NoAnswer, first.difference.Kind == outcome.ReusesKey:
 		t.nameEach(step, group, t.unrecorded)
 	case t.ending.Cause().IsDeploy():
 		t.nameEach(step, group, t.deployed)
@@ -51,6 +51,9 @@ func (t *tracer) nameByScene(it *item) {
 		f = facts{cause: aFault, told: failure, stored: part}
 		if !strings.HasPrefix(it.source(), state.FilePrefix) {
 			f.effect = secondWrite
+		}
+		if it.record != nil && it.record.IsExtra() {
+			f.stored = unused
 		}
 	case outcome.Unsynced:
 		f = facts{cause: aFault, told: success, stored: unsynced}
@@ -126,6 +129,9 @@ func (t *tracer) resent(step int, it *item) outcome.Origin {
 }
 
 func (t *tracer) deployed(step int, it *item) outcome.Origin {
+	if d := it.difference; d.Kind == outcome.WrongAnswer { // of a read, whichever step the deploy has met
+		return outcome.Origin{Shape: outcome.Unrecorded, Step: d.Subject, Effect: d.Line}
+	}
 	if it.record == nil {
 		return t.unrecorded(step, it)
 	}
