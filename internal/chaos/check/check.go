@@ -3,6 +3,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,6 +47,7 @@ func Judge(trial rows.Trial, run *history.Run, q *queue.Description, want *Refer
 			}
 		}
 		v.Checks = dataChecks(harms)
+		v.Recurring = append(v.Recurring, want.keepsBusy(run, recurring)...)
 	}
 	if isRefused {
 		return Verdict{Checks: checksOfRefusal(trial.Name, run, q, harms)}
@@ -69,6 +71,22 @@ func Judge(trial rows.Trial, run *history.Run, q *queue.Description, want *Refer
 		v.Open = Stalled
 	}
 	return v
+}
+
+// keepsBusy names what has kept the workers of a run from coming to rest, if their job is done and
+// that also changes without any fault.
+func (r *Reference) keepsBusy(run *history.Run, recurring []string) []string {
+	work := r.q.Work(run.Trace)
+	if run.Settled || len(work) == 0 || !r.IsComplete(run.Data) {
+		return nil
+	}
+	last := work[len(work)-1]
+	source := cmp.Or(last.Collection, last.Name)
+	isInSource := func(subject string) bool { return IsWithin(subject, source) }
+	if slices.Contains(r.unsteady, source) || slices.ContainsFunc(recurring, isInSource) {
+		return []string{source}
+	}
+	return nil
 }
 
 // IsViolated reports whether a check has failed.

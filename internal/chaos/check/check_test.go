@@ -63,3 +63,18 @@ func TestAnUnfinishedJobIsExplainedByItsCause(t *testing.T) {
 		wantAll(t, WhyUnfinished(trace, jobLife), want)
 	}
 }
+
+func TestARecurringJobThatKeepsTheWorkersBusyBreaksNoGuarantee(t *testing.T) {
+	plain := orderRun("", 1)
+	want := NewReference([]*history.Run{plain, plain, plain}, nil, jobLife, &history.Names{})
+	want.unsteady = []string{"reports"}
+	for collection, isRecurring := range map[string]bool{"reports": true, "jobs": false} {
+		run := orderRun("", 1)
+		run.Settled = false
+		run.Trace = append(run.Trace, history.Step{Process: "worker-1", Collection: collection, Writes: true, Changes: true})
+		v := Judge(rows.Trial{}, run, jobLife, want, nil)
+		if slices.ContainsFunc(v.Checks, IsViolated) == isRecurring || slices.Contains(v.Recurring, collection) != isRecurring {
+			t.Errorf("writes to %s without end: got %+v", collection, v)
+		}
+	}
+}
