@@ -53,8 +53,8 @@ func (c *connection) answer(m *message) (body bson.D, more, end bool) {
 		name: m.body[0].Key,
 	}
 	r.exhaust = m.exhaust && slices.Contains(exhaustCommands, r.name)
-	if m.opcode == opQuery && !slices.Contains([]string{"hello", "isMaster", "ismaster"}, r.name) {
-		return errorReply(refuse(codeUnsupportedOpQuery, "OP_QUERY is no longer supported, but for the first hello")), false, false
+	if m.opcode == opQuery && !slices.Contains(queryCommands, r.name) {
+		return errorReply(refuse(codeUnsupportedOpQuery, "OP_QUERY is no longer supported, but for the handshake")), false, false
 	}
 	reply, err := r.perform()
 	if errors.Is(err, ErrHangUp) {
@@ -63,6 +63,9 @@ func (c *connection) answer(m *message) (body bson.D, more, end bool) {
 	m.body = r.document
 	return reply, r.exhaust && r.ctx.Err() == nil && !isLastBatch(reply), false
 }
+
+// queryCommands may come as OP_QUERY, in which older drivers send their whole handshake.
+var queryCommands = []string{"hello", "isMaster", "ismaster", "buildInfo", "buildinfo"}
 
 // exhaustCommands may get several replies if the client sets exhaustAllowed. Other commands must
 // not, or a write would run repeatedly. Source: driver specification "OP_MSG";

@@ -141,6 +141,10 @@ func TestHelloDescribesAReplicaSetMember(t *testing.T) {
 	if !legacy.Lookup("ismaster").Boolean() {
 		t.Errorf("got %v", legacy)
 	}
+	c.send(encode(opQuery, flags(0), []byte("admin.$cmd\x00"), make([]byte, 8), document(d("buildinfo", int32(1)))))
+	if reply := c.receive(headerSize + 20); reply.Lookup("version").IsZero() {
+		t.Errorf("want the version for buildinfo, which Java's driver 3 sends in its handshake; got %v", reply)
+	}
 	c.send(encode(opQuery, flags(0), []byte("admin.$cmd\x00"), make([]byte, 8), document(ping)))
 	if reply := c.receive(headerSize + 20); reply.Lookup("code").Int32() != codeUnsupportedOpQuery {
 		t.Errorf("got %v", reply)
