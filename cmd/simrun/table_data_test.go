@@ -102,6 +102,15 @@ func TestAConsumerOfAChangeStreamMustResumeWhereItWas(t *testing.T) {
 	}
 }
 
+func TestWhatAWorkerSendsOnlyAtItsStartLeavesNoRowUnchecked(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	flags := []string{"-silent", "-write", "upsert", "-flaw", "consumer"} // it reads its position first
+	out := wantJobsTable(t, exitHolds, flags, "--workers", "1", "--only", "crash before")
+	wantParts(t, out, "with one event: ok")
+	wantNone(t, out, "not reached")
+}
+
 func TestNeitherAWorkersMemoryNorARecurringJobIsTakenForHarm(t *testing.T) {
 	long.Only(t)
 	t.Parallel()

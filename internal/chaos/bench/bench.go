@@ -50,6 +50,7 @@ func Open(ctx context.Context, options player.Options, workers int, profile *Pro
 	if err := b.warmUp(); err != nil {
 		return nil, errors.Join(err, b.run.Close())
 	}
+	b.run.ForgetVisits() // no trial can reach what a worker sends only at its start
 	return b, nil
 }
 
@@ -175,7 +176,7 @@ func (b *Bench) describe(trial *rows.Trial, round *player.Round) (victim *rig.Pr
 	case hasFault && s.CrashesAfterError && !s.current().hasCrashed:
 		round.Absent = "the queue records no error, and waits for the lease to expire"
 	case hasFault && s.AtStart == rows.OutlivesLease && !s.current().hasRival:
-		round.Unreached = fmt.Sprintf("no other worker took the job within %v", b.patience())
+		round.Unreached = fmt.Sprintf("no other worker took the job within %v", b.patience().Round(time.Second))
 	case hasFault:
 	case trial.Skews:
 		round.Unreached = "the publisher has written no reading of its clock"
@@ -222,7 +223,7 @@ func (b *Bench) probe(trial *rows.Trial, round *player.Round, victim *rig.Progra
 		}
 		round.Probed = worker.Name
 		if !b.stage.Load().current().tookJob {
-			round.Idled = b.patience()
+			round.Idled = b.patience().Round(time.Second)
 			round.Probe = append(history.Trace{offer}, next.Trace...)
 			break
 		}

@@ -133,6 +133,13 @@ func (r *Run) EndRound(settled, isLast bool) (*Round, error) {
 	return round, nil
 }
 
+// ForgetVisits drops the injection points that the round has reached so far.
+func (r *Run) ForgetVisits() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.visits = nil
+}
+
 // nextRound moves what belongs to the round that ends into its result. The proxies block meanwhile.
 func (r *Run) nextRound(result *Round, reason string) (*enginejournal.Round, error) {
 	r.busy.Lock()
