@@ -100,3 +100,11 @@ func TestAQueueMustNotRelyOnItsNotifications(t *testing.T) {
 	out := wantJobsTable(t, exitViolated, append(flags, "-flaw", "trusts-notifications"), "--only", "dropped-notification")
 	wantParts(t, out, "FAIL  lost in POST pay.example/charges", "Convergence: BROKEN")
 }
+
+func TestTheExpiringLockOfAFinishedJobIsNoHarm(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	flags := append([]string{"-flaw", "lock", "-lease", "1m"}, keyedCharge...)
+	out := wantJobsTable(t, exitHolds, flags, "--only", "crash-after-history-success", "--parallel", "1")
+	wantParts(t, out, `bookkeeping: ["locks"]`, "IT HOLDS: no check has failed")
+}

@@ -135,7 +135,7 @@ func whyNotConverged(run *history.Run, q *queue.Description, harms []harm) strin
 func unfinishedJob(q *queue.Description, harms []harm) string {
 	for _, h := range harms {
 		isOfEnd := h.subject == h.source || q.Final[topField(h.source, h.subject)]
-		if h.source == q.Jobs && isOfEnd && h.isMissing() && !h.isOfAttempts {
+		if q.HoldsJobs(h.source) && isOfEnd && h.isMissing() && !h.isOfAttempts {
 			return "a job has not ended as it does without a fault: " + h.line
 		}
 	}

@@ -40,7 +40,8 @@ type Reference struct {
 	unsteady []string
 	// stored has the sources that have a record, and due the fields that have a date in the future.
 	stored, due map[string]bool
-	// counters has the fields in which the queue counts attempts. See LearnCounters.
+	// counters has the fields in which the queue counts attempts, and the collections whose locks
+	// expire. See LearnCounters.
 	counters *history.Names
 	// handlerSteps is how many calls and writes the handlers make.
 	handlerSteps int
@@ -137,6 +138,8 @@ type harm struct {
 	diff            []string
 	// isOfAttempts says that it is only the queue's record of a further attempt.
 	isOfAttempts bool
+	// isOfLock says that it is a dead worker's lock, which holds up no other worker.
+	isOfLock bool
 	// hasFurtherItem says that the field is a list that has grown.
 	hasFurtherItem bool
 	risesByOne     bool
@@ -144,6 +147,9 @@ type harm struct {
 
 // entry names the harm as the bookkeeping of a queue's description does.
 func (h harm) entry() string {
+	if h.isOfLock {
+		return h.source
+	}
 	if h.subject == h.source {
 		return "further documents in " + h.source
 	}
@@ -168,6 +174,12 @@ func (r *Reference) compare(data history.Data) (harms []harm) {
 		}
 		for _, field := range fields {
 			harms = append(harms, r.harmOfField(d.Source, field))
+		}
+	}
+	for i, h := range harms {
+		if h.kind != Doubled && slices.Contains(r.q.Locks, h.source) && r.isBookkeeping(h.source, r.counters.Has(h.source)) {
+			harms[i].isOfLock = true
+			harms[i].isOfAttempts = true
 		}
 	}
 	return harms
@@ -207,7 +219,8 @@ func (r *Reference) harmOfField(source string, field outcome.FieldChange) harm {
 
 // LearnCounters takes a run whose worker has died right after its claim, and reports whether it is
 // complete. The handler has then run once, so what has grown in the queue's documents counts
-// attempts, and no work.
+// attempts, and no work. The locks that the worker held have been taken over, so such a lock may be
+// left behind.
 func (r *Reference) LearnCounters(control history.Data) (complete bool) {
 	harms := slices.DeleteFunc(r.compare(control), func(h harm) bool {
 		return h.subject == h.source || !r.q.Has(h.source)
@@ -223,6 +236,7 @@ func (r *Reference) LearnCounters(control history.Data) (complete bool) {
 	for _, h := range harms {
 		r.counters.Add(h.entry())
 	}
+	r.counters.Add(r.q.HeldLocks...)
 	return true
 }
 

@@ -98,3 +98,33 @@ func TestACollectionThatIsAlsoTheQueueIsComparedByField(t *testing.T) {
 		}
 	}
 }
+
+func TestALockMayBeLeftBehindOnceAControlHasTakenItOver(t *testing.T) {
+	withLock := func(collection, status string) history.Data {
+		data := shop(9, 2, status, 20)
+		lock := state.New(state.Document, collection)
+		lock.Set("", `{"_id": 1, "owner": "ada"}`)
+		data.Records = append(data.Records, lock)
+		return data
+	}
+	// A worker takes a lock with its claim, and a hold only later.
+	q := &queue.Description{
+		Jobs: "locks", Collections: []string{"holds", "locks", "orders"}, Locks: []string{"holds", "locks"}, HeldLocks: []string{"locks"},
+		Results: map[string]bool{"orders.status": true},
+	}
+	for _, c := range []struct {
+		control, run history.Data
+		want         string
+	}{
+		{shop(8, 2, "paid", 20), withLock("locks", "paid"), sameData},
+		{shop(8, 2, "paid", 20), withLock("locks", "open"), "undone in orders.status"},
+		{shop(8, 2, "paid", 20), withLock("holds", "paid"), "undone in holds"},
+		{withLock("locks", "open"), withLock("locks", "paid"), "undone in locks"},
+	} {
+		want := referenceOf(q, shop(1, 2, "paid", 20), shop(2, 2, "paid", 20), shop(3, 2, "paid", 20))
+		want.LearnCounters(c.control)
+		if checks := dataChecks(want.compare(c.run)); len(checks) != 1 || checks[0].Name != c.want {
+			t.Errorf("want %s, got %+v", c.want, checks)
+		}
+	}
+}

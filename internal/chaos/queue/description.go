@@ -31,6 +31,8 @@ type Description struct {
 	// with a lock that is kept apart from its job.
 	Collections, Locks []string
 	Jobs               string
+	// HeldLocks has those of Locks that a worker holds right after its claim.
+	HeldLocks []string
 	// FollowUps has the collections to which both the publisher and a worker add documents.
 	FollowUps []string
 
@@ -59,7 +61,7 @@ type Description struct {
 	// stream.
 	Posts, Watches bool
 	// Results has each field of the queue, after its collection, that is written after the claim.
-	// Final has those of the last end, and Claimed those of the claim.
+	// Final has those of the last end outside a lock, and Claimed those of the claim.
 	Results, Final, Claimed map[string]bool
 
 	// Given has the user's word.
@@ -97,6 +99,15 @@ func (d Description) WithLease(measured time.Duration) *Description {
 // Has reports whether a collection is the queue's, and not the service's own.
 func (d *Description) Has(collection string) bool {
 	return slices.Contains(d.Collections, collection) || d.Given.isNamed(collection)
+}
+
+// HoldsJobs reports whether a collection has the jobs themselves. That is the one of the claim,
+// unless the claim takes a lock.
+func (d *Description) HoldsJobs(collection string) bool {
+	if slices.Contains(d.Locks, d.Jobs) {
+		return d.Has(collection) && d.published[collection]
+	}
+	return collection == d.Jobs
 }
 
 // IsLeftOut reports whether a whole collection is not compared. It holds no jobs, and the user has

@@ -144,6 +144,9 @@ func (d *Description) learnSteps(work history.Trace) {
 		return
 	}
 	d.Jobs = work[claim].Collection
+	d.HeldLocks = slices.DeleteFunc(slices.Clone(d.Locks), func(lock string) bool {
+		return !slices.ContainsFunc(work[:claim+1], func(step history.Step) bool { return step.Collection == lock })
+	})
 	d.Claimed = fieldsOf(work[claim : claim+1])
 	d.Results = fieldsOf(slices.DeleteFunc(slices.Clone(work[claim:]), func(step history.Step) bool {
 		return d.IsClaim(step.Name) || !d.Has(step.Collection)
@@ -160,7 +163,7 @@ func (d *Description) learnSteps(work history.Trace) {
 	}
 	d.Ends = d.Given.or(keyEnd, d.proposeEnds(work, last))
 	for i, step := range work {
-		if step.Collection == d.Jobs && slices.Contains(d.Ends, step.Name) {
+		if d.HoldsJobs(step.Collection) && slices.Contains(d.Ends, step.Name) {
 			d.Final = fieldsOf(work[i : i+1])
 		}
 	}

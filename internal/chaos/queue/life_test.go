@@ -125,3 +125,19 @@ func TestAWorkerHasStoppedPollingIfOneOfItsPollsIsOverdue(t *testing.T) {
 		t.Error("a worker that only sweeps still polls")
 	}
 }
+
+func TestALockThatIsHeldAtTheClaimIsToldFromItsJob(t *testing.T) {
+	for steps, want := range map[string]string{
+		"insert locks, insert ledger, update jobs done, delete locks":                   "[locks]",
+		"insert locks, update jobs take, insert ledger, update jobs done, delete locks": "[locks]",
+		"update jobs take, insert ledger, insert holds, insert mails, delete holds":     "[]",
+	} {
+		d, err := describe(t, steps)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(d.HeldLocks); got != want || !d.HoldsJobs("jobs") || d.HoldsJobs("locks") {
+			t.Errorf("%s: want the held locks %s apart from the jobs, got %+v", steps, want, d)
+		}
+	}
+}

@@ -35,7 +35,7 @@ func (s *Study) Scope() (sentences []string) {
 		list("left out, because of --ignore", service.Ignored.Names())
 	}
 	if s.hasLease() {
-		sentences = append(sentences, fmt.Sprintf("the queue hands a dead worker's job on after %v", s.Queue().Lease))
+		sentences = append(sentences, fmt.Sprintf("the queue hands a dead worker's job on within %v", s.Queue().Lease))
 	}
 	return sentences
 }
