@@ -61,8 +61,9 @@ func (s *Study) Description() string {
 func (s *Study) Uncompared() string {
 	var reasons []string
 	if names := s.unchecked.Sorted(); len(names) > 0 {
-		reasons = append(reasons, "this cannot be compared, since it differs between runs without faults, also happens without a job, "+
-			"or is too large: "+strings.Join(names, ", ")+"; make it the same in each run, or leave it out with --ignore NAME")
+		reasons = append(reasons, "this cannot be compared, since it is too large, also happens without a job, "+
+			"or differs between runs without faults, as it does for a recurring job: "+strings.Join(names, ", ")+
+			"; make it the same in each run, turn such a job off, or leave it out with --ignore NAME")
 		s.recurring.Add(s.Queue().Recurring()...)
 	}
 	if names := s.recurring.Sorted(); len(names) > 0 {
