@@ -65,11 +65,10 @@
 //   - Kafka: the key, value and headers of each record, and the order of those with one key. In a
 //     topic with transactions, a stored offset counts as an ID.
 //   - Redis: a key with a TTL of over an hour, and its expiry, unless the key looks like a cache, a
-//     lock or a rate limit. A surplus key that expires is only listed. A key looks like a cache by
-//     its name, or if a read or a miss fills it. A TTL with jitter cannot be compared, and is named
-//     like redis:session:*.expiry.
+//     lock or a rate limit. A key looks like a cache by its name, or if a read or a miss fills it.
+//     A TTL with jitter cannot be compared, and is named like redis:session:*.expiry.
 //   - Files: a text of up to 64 KB with its IDs and times masked, and any other file by its digest.
-//     A file that only a fault leaves is passed over if it is appended to, or named like *.tmp,
+//     A file that only a fault leaves is not compared if it is appended to, or named like *.tmp,
 //     *.part, *.log, .*, tmp/* or cache/*. A file that stays open for appending, such as a ledger,
 //     is compared unless its name or its first line looks like a log's. A file that is opened with
 //     O_RDWR and then locked, resized or written out of sequence marks its folder as a database,

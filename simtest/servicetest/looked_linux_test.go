@@ -59,6 +59,48 @@ func TestFileThatStaysOpenIsComparedUnlessItIsALog(t *testing.T) {
 	wantPass(t, options, ignoring(appending("events.txt", line), "file:events.txt"), "")
 }
 
+func TestFileWhoseWriteMayFailIsOnlyNamed(t *testing.T) {
+	noting := appending("requests.txt", func(file *os.File) error {
+		fmt.Fprintln(file, "POST /pay")
+		return nil
+	})
+	wantPass(t, only(faults.Crash), noting, "file:requests.txt.content")
+	wantPass(t, only(faults.Crash), ignoring(noting, "file:requests.txt.content"), "")
+}
+
+func TestFileThatOnlyAFaultLeavesIsNamed(t *testing.T) {
+	refunding := func(w *simtest.World) servicetest.Service {
+		path := w.Disk("api").Path("cache/refund")
+		return onRedis(func(db *redis.Client, _ *http.Request) error {
+			if err := do(db, "sadd", "payments", 17).Err(); err != nil {
+				return errors.Join(err, writeWith(path, os.O_WRONLY, []byte("100")))
+			}
+			return nil
+		}, "/pay")(w)
+	}
+	wantPass(t, only(faults.LoseReply), refunding, "file:cache/refund")
+	wantPass(t, only(faults.LoseReply), ignoring(refunding, "file:cache/refund"), "")
+}
+
+func TestAnyNumberOfLogsCanBeIgnored(t *testing.T) {
+	logging := func(w *simtest.World) servicetest.Service {
+		disk := w.Disk("api")
+		s := onRedis(func(db *redis.Client, _ *http.Request) error { return do(db, "sadd", "payments", 17).Err() }, "/pay")(w)
+		serve := s.Funcs["api"]
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
+			for _, name := range strings.Fields("access audit debug error slow") {
+				if err := os.WriteFile(disk.Path(name+".log"), nil, 0o600); err != nil {
+					return err
+				}
+			}
+			return serve(ctx, p)
+		}
+		return s
+	}
+	wantPass(t, likely(), logging, "file:slow.log")
+	wantPass(t, likely(), ignoring(logging, "file:*.log"), "")
+}
+
 func TestRandomNameIsMaskedWhateverItsAlphabet(t *testing.T) {
 	const alphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_-_+"
 	found := findingsOf(t, likely(faults.Crash), func(w *simtest.World) servicetest.Service {

@@ -71,9 +71,35 @@ func crediting(key string, ttl time.Duration) opener {
 
 func TestKeyThatOutlivesTheRunIsCompared(t *testing.T) {
 	wantFindings(t, failedCalls, crediting("credit", 24*time.Hour), "POST /pay stops halfway and loses redis:credit")
-	wantPass(t, failedCalls, onRedis(func(db *redis.Client, r *http.Request) error {
-		return errors.Join(db.Set(r.Context(), "session:"+rand.Text(), "ada", 24*time.Hour).Err(), db.SAdd(r.Context(), "seen", "ada").Err())
-	}, "/login"), "")
+}
+
+func TestSurplusKeyIsNamedUntilTheUserSaysSo(t *testing.T) {
+	issuing := onRedis(func(db *redis.Client, r *http.Request) error {
+		return errors.Join(db.Set(r.Context(), "voucher:"+rand.Text(), "ada", 24*time.Hour).Err(), db.SAdd(r.Context(), "seen", "ada").Err())
+	}, "/welcome")
+	wantPass(t, failedCalls, issuing, "redis:voucher:*.surplus")
+	wantPass(t, failedCalls, ignoring(issuing, "redis:voucher:*.surplus"), "")
+	wantFindings(t, failedCalls, ignoring(crediting("credit", 24*time.Hour), "redis:credit.surplus"), "POST /pay stops halfway and loses redis:credit")
+}
+
+// Unlike crediting, these programs go on if the write fails.
+func TestKeyWhoseWriteMayFailIsOnlyNamed(t *testing.T) {
+	warming := onRedis(func(db *redis.Client, r *http.Request) error {
+		added, err := do(db, "sadd", "products", 17).Int()
+		for try := 0; added > 0 && try < 3; try++ { // as a driver does
+			if do(db, "setex", "product", 86400, "lamp").Err() == nil {
+				break
+			}
+		}
+		return err
+	}, "/add")
+	wantPass(t, failedCalls, warming, "redis:product")
+	counting := onRedis(func(db *redis.Client, _ *http.Request) error {
+		do(db, "eval", `redis.call("incr", KEYS[1]) return redis.call("expire", KEYS[1], 86400)`, 1, "hits")
+		return do(db, "sadd", "payments", 17).Err()
+	}, "/pay")
+	wantPass(t, failedCalls, counting, "redis:hits")
+	wantPass(t, failedCalls, ignoring(counting, "redis:hits"), "")
 }
 
 func TestKeyThatMayBeACacheIsNamedUntilTheUserSaysSo(t *testing.T) {
@@ -197,15 +223,16 @@ func TestTokenOfAnAnswerMustBeStored(t *testing.T) {
 		found := wantFindings(t, failedCalls, issuing(store, another), "POST /login is answered with another body.token")
 		mustContain(t, found[0].Story(), "stored nowhere")
 	}
-	wantPass(t, failedCalls, issuing(asKey, same), "")
+	const spare = "redis:session:*.surplus"
+	wantPass(t, failedCalls, ignoring(issuing(asKey, same), spare), "")
 	replaced := ""
 	if long.Asked() { // a slow first try then overwrites the token of its retry
 		replaced = "POST /login.body.token"
 	}
 	wantPass(t, failedCalls, issuing(asField, same), replaced)
-	wantPass(t, failedCalls, issuing(func(db *redis.Client, token string) error {
+	wantPass(t, failedCalls, ignoring(issuing(func(db *redis.Client, token string) error {
 		return asKey(db, fmt.Sprintf("%x", sha256.Sum256([]byte(token))))
-	}, same), "")
+	}, same), spare), "")
 
 	// The record keeps the ID of the first try, and the retry is answered with its own.
 	wantPass(t, failedCalls, issuing(func(db *redis.Client, id string) error {

@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 )
 
-// maxNames bounds the files that are named for each process, and the tables for each file.
+// maxNames bounds the tables that are named for each file.
 const maxNames = 4
 
 type store struct {
@@ -85,12 +85,8 @@ func (s *store) unlisted() (all []string) {
 	hooks.Runtime.Outside(func() {
 		byHost := s.unlistedByHost()
 		for _, host := range slices.Sorted(maps.Keys(byHost)) {
-			names := byHost[host]
-			for _, name := range names[:min(len(names), maxNames)] {
+			for _, name := range byHost[host] {
 				all = append(all, fmt.Sprintf("%s:%s", host, name))
-			}
-			if len(names) > maxNames {
-				all = append(all, "and more files of "+host)
 			}
 		}
 	})
@@ -114,12 +110,8 @@ func (s *store) unlistedByHost() map[string][]string {
 		}
 	}
 	others := map[string][]string{}
-	plain := s.plain(files)
-	for _, file := range withoutDatabases(files) {
-		isCompared := slices.ContainsFunc(plain, func(other simdisk.Listed) bool { return other.Path == file.Path })
-		if file.Written && !isCompared {
-			others[file.Host] = append(others[file.Host], state.General(file.Name))
-		}
+	for _, file := range s.files.leftOut(files) {
+		others[file.Host] = append(others[file.Host], state.General(file.Name))
 	}
 	for host, names := range others {
 		slices.Sort(names)

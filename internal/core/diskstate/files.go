@@ -16,6 +16,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 )
@@ -31,12 +32,14 @@ type Files struct {
 	skipped map[string]bool
 	// usual holds the patterns of all files that the first run has listed.
 	usual map[string]bool
+	// appended holds the patterns of the files that the first run has opened for appending.
+	appended map[string]bool
 }
 
 // NewFiles returns one for the first run. A file is left out if only hosts for which isOwn does not
 // hold have written it, such as a broker.
 func NewFiles(isOwn func(host string) bool) *Files {
-	return &Files{isOwn: isOwn, skipped: map[string]bool{}, usual: map[string]bool{}}
+	return &Files{isOwn: isOwn, skipped: map[string]bool{}, usual: map[string]bool{}, appended: map[string]bool{}}
 }
 
 // Learn takes the states of that run, from the one before its first step. It skips the files that
@@ -74,7 +77,40 @@ func (f *Files) Filter(records []state.Record) []state.Record {
 	return slices.DeleteFunc(slices.Clone(records), func(r state.Record) bool { return r.Kind == state.File && f.skipped[r.Source] })
 }
 
-// transient matches the usual names of logs, of temporary files and of caches.
+// IsAppended reports whether programs append to the files of a source, as to a log or a ledger.
+func (f *Files) IsAppended(source string) bool { return f != nil && f.appended[source] }
+
+// Uncompared returns the sources of the plain files that the application has written in a run, and
+// that its state lacks.
+func (f *Files) Uncompared(storage *simdisk.Storage) (sources []string) {
+	if f == nil {
+		return nil
+	}
+	hooks.Runtime.Outside(func() {
+		for _, file := range f.leftOut(storage.List()) {
+			if file.OnDisk && !f.isOfOthers(file) {
+				sources = append(sources, sourceOf(file))
+			}
+		}
+	})
+	slices.Sort(sources)
+	return slices.Compact(sources)
+}
+
+// leftOut returns the written files that are neither compared nor part of a SQLite database.
+func (f *Files) leftOut(all []simdisk.Listed) []simdisk.Listed {
+	plain := withoutDatabases(all)
+	isCompared := map[string]bool{}
+	if f != nil {
+		for _, file := range f.compared(plain) {
+			isCompared[file.Path] = true
+		}
+	}
+	return slices.DeleteFunc(plain, func(file simdisk.Listed) bool { return !file.Written || isCompared[file.Path] })
+}
+
+// transient matches the usual names of logs, of temporary files and of caches. Such a file makes a
+// pass partial, so the guess neither accuses nor passes anything.
 var transient = regexp.MustCompile(`(?i)(^|/)(logs?|\.?cache)/|(^|/)te?mp/[^/]+$|(^|/)\.[^/]+$|\.(log|te?mp|part|partial|lock|pid|swp)([-_.\d]|$)|~$`)
 
 // logLine matches the start of a line from package log or slog, or from a logger like those.
@@ -109,6 +145,9 @@ func (f *Files) compared(all []simdisk.Listed) []simdisk.Listed {
 		inStore := ofStore[folder{file.Host, path.Dir(file.Name)}] && !f.usual[source]
 		if !f.isLearned && (inStore || (file.IsOpen && isLog(file))) {
 			f.skipped[source] = true
+		}
+		if !f.isLearned && file.IsAppended {
+			f.appended[source] = true
 		}
 		isLeftOut := f.isOfOthers(file) || inStore || f.skipped[source] || f.isDatabase(file) || f.isScratch(file)
 		if file.OnDisk && !isLeftOut {

@@ -2,7 +2,7 @@ package outcome
 
 // Records that the store deletes after some time. One that is lost or wrong is a difference like
 // any other, and its expiry is a time like any other. A surplus key, such as the session of a login
-// that was retried, goes away by itself.
+// that was retried, goes away by itself, but a second voucher looks the same.
 
 import (
 	"iter"
@@ -103,7 +103,14 @@ func (c *comparison) isLeftover(t *thing) bool {
 	return true
 }
 
-// Leftovers returns the surplus keys that Compare passes over. They need no approval.
+// Surplus is Difference.Tolerated for the result of Leftovers.
+const Surplus = "a failed try or a repeat can leave a surplus key, until it expires, in"
+
+// SurplusOf returns the name by which a user ignores the surplus keys of a source, and none of its
+// other keys.
+func SurplusOf(source string) string { return column{source, "surplus"}.String() }
+
+// Leftovers returns the surplus keys that Compare passes over. They are no finding.
 func (f *Form) Leftovers(before, want, got *Snapshot) Outcome {
 	c := &comparison{Form: f, before: before, want: want, got: got}
 	var all []Difference
@@ -111,7 +118,7 @@ func (f *Form) Leftovers(before, want, got *Snapshot) Outcome {
 	for source, surplus := range got.surplus(want) {
 		if i := slices.IndexFunc(surplus, c.isLeftover); i >= 0 && len(surplus) > len(lacking[source]) {
 			d := c.extra(got.classes[surplus[i].text].shaped, surplus[i])
-			d.Tolerated = "a failed try or a repeat can leave a surplus key, until it expires, in"
+			d.Tolerated = Surplus
 			all = append(all, d)
 		}
 	}

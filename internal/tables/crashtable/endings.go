@@ -173,11 +173,11 @@ func toleratedIn(verdicts []Verdict) map[string][]string {
 }
 
 // addUncompared makes a pass partial for each of the sources that the user has not ignored.
-func (t *Table) addUncompared(sources []string, approvals *outcome.Approvals) {
+func (t *Table) addUncompared(reason string, sources []string, approvals *outcome.Approvals) {
 	for _, source := range sources {
 		if !approvals.Ignored.Has(source) && !slices.Contains(t.unchecked.Uncompared, source) {
 			t.unchecked.Uncompared = append(slices.Clip(t.unchecked.Uncompared), source)
-			t.describe([]string{"not checked, since " + outcome.Uncompared + ": " + source})
+			t.describe([]string{"not checked, since " + reason + ": " + source})
 		}
 	}
 }

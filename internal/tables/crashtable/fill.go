@@ -5,6 +5,7 @@ package crashtable
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -90,6 +91,8 @@ type tableResult struct {
 	harms    []Harm
 	missed   bool // a fault has not fired
 	omitted  Omission
+	// uncompared is Run.Uncompared.
+	uncompared map[string][]string
 	// reach is set for a generated workload without faults that gets to its checkup.
 	reach *Reach
 }
@@ -358,6 +361,7 @@ func (t *Filler) runOne(trial Trial, hooks search.Hooks) (tableOutcome, error) {
 	default:
 		result.harms = o.run.Harms
 		result.omitted = o.run.Omitted
+		result.uncompared = o.run.Uncompared
 		result.verdict = new(o.run.Verdict(trial, o.violated(), usual))
 	}
 	return o, nil
@@ -415,7 +419,13 @@ func (t *Filler) fill(table *Table, plans []Plan) error {
 	}
 	table.AddEndings(byCell)
 	tolerated := toleratedIn(slices.Concat(byCell...))
-	table.addUncompared(tolerated[outcome.Uncompared], t.Subject.Approvals)
+	table.addUncompared(outcome.Uncompared, tolerated[outcome.Uncompared], t.Subject.Approvals)
+	for _, plan := range plans {
+		named := t.results[plan.Key()].uncompared
+		for _, reason := range slices.Sorted(maps.Keys(named)) {
+			table.addUncompared(reason, named[reason], t.Subject.Approvals)
+		}
+	}
 	t.reviewApprovals(byCell)
 	table.listManners(slices.Concat(byCell...), t.Seed)
 	table.listTolerated(tolerated)

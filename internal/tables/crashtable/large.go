@@ -14,8 +14,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
-// burstLength is more tries than the usual drivers make by themselves.
-const burstLength = 5
+// BurstLength is more tries than the usual drivers make by themselves.
+const BurstLength = 5
 
 // LongOutage also outlasts the two minutes for which some clients try to reconnect.
 func LongOutage(recovery time.Duration) time.Duration { return max(3*recovery, 150*time.Second) }
@@ -51,7 +51,7 @@ func (p *Planner) largeAtCall(c call) {
 	}
 	p.enlarged[c.key] = true
 	burst := c.Fault(faults.LoseCall, faults.Before)
-	burst.Count = burstLength
+	burst.Count = BurstLength
 	p.addFault(errorBurst, c.Site, burst)
 	// A server refuses a command for all its callers, so in a window one stands for the others.
 	command := callKey{point: c.Point, command: p.span.Window}

@@ -78,6 +78,9 @@ type Run struct {
 	Unjudged bool
 	// Omitted is set if the run has left out a part of its scene.
 	Omitted Omission
+	// Uncompared has the names of the data that the run has left and could not compare, by the
+	// reason.
+	Uncompared map[string][]string
 	// Remark describes what may be a bug, but fails no test. The result has the first one.
 	Remark string
 	// Replies is what a driver wants to know of this run in those with faults.

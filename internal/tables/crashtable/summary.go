@@ -34,7 +34,7 @@ func (u Unchecked) warnings() []string {
 		return nil
 	}
 	return []string{"this data cannot be compared, so a bug in it would pass: " + strings.Join(firstOf(u.Uncompared, NamesInLine, "names"), ", ") +
-		". -v says why. If it does not matter, say so with a line \"ignore NAME\", or in Service.Caches"}
+		". -v says why. If it does not matter, add a line \"ignore NAME\" to the test's approved file, or list a Redis key in Service.Caches"}
 }
 
 // NamesInLine fits a screen.

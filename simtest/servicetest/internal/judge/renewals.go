@@ -24,11 +24,16 @@ func (l *Library) notRenewed(got *observed.Observation, id scene.ID) outcome.Out
 	// A program that goes on after a failed write may mean it: the time of a last visit and that of
 	// a revocation look alike.
 	for i, d := range all {
-		if d.KeepsOldTime() && got.Disturbance.IsRealFault && !isInterrupted(got) {
+		if d.KeepsOldTime() && HasGoneOn(got) {
 			all[i].Tolerated = outcome.Uncompared
 		}
 	}
 	return outcome.Of(all...)
+}
+
+// HasGoneOn reports whether a call has gone wrong, and yet no process was hit and no step retried.
+func HasGoneOn(got *observed.Observation) bool {
+	return got.Disturbance.IsRealFault && !isInterrupted(got)
 }
 
 // isInOrder reports whether a run has sent all steps one after the other, as its first reference

@@ -15,7 +15,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/judge"
-	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/origin"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/rows"
@@ -30,7 +29,7 @@ func (r *trial) experiment() (shown origin.Controls) {
 		return shown
 	}
 	for i, d := range r.judgement.End {
-		if d.KeepsOldTime() && d.Tolerated == "" && r.isBestEffort(d) {
+		if d.Tolerated == "" && r.isBestEffort(d) {
 			r.judgement.End[i].Tolerated = outcome.Uncompared
 		}
 	}
@@ -45,29 +44,6 @@ func (r *trial) experiment() (shown origin.Controls) {
 		shown.OfDelay, shown.IsAheadOfDelay = r.traceDelay(r.library.Usual(rows.InAnyOrder))
 	}
 	return shown
-}
-
-// isBestEffort reports whether the program goes on without a time if the call that writes it fails.
-// It may then lose that time in a crash too.
-func (r *trial) isBestEffort(lost outcome.Difference) bool {
-	isLostQuietly := func(d outcome.Difference) bool { return d.Line == lost.Line && d.Tolerated != "" }
-	var tried []observed.Call
-	for _, c := range slices.Backward(r.surveyed.Calls) {
-		isTried := slices.ContainsFunc(tried, func(other observed.Call) bool { return isSameWrite(c, other) })
-		if isTried || c.Event < r.surveyed.Begun.Event || !mayWriteTo(c, lost.Source) {
-			continue
-		}
-		tried = append(tried, c)
-		failure := c.Fault(faults.LoseCall, faults.Before)
-		if c.IsEmbedded() || c.OnFile != "" {
-			failure.Kind = faults.IOError
-		}
-		control := r.run.Try(history.Experiment{Timetable: history.Timetable{}, Faults: []faults.Fault{failure}})
-		if slices.ContainsFunc(control, isLostQuietly) {
-			return true
-		}
-	}
-	return false
 }
 
 // lingering returns for how long a control run goes on after its workload, to outlast this run. It

@@ -43,7 +43,7 @@ func (l *learner) learnExpiry(survey *probe) {
 		switch {
 		case outlives && (dispensable.MatchString(source) || isFilledOnMiss(source, survey.Observation)):
 			o.outlives[source] = false
-			o.name("they may be caches", source+expires)
+			o.name("their names or their use say that they may be caches, locks or rate limits", source+expires)
 		case !outlives && remains:
 			o.name("they may be caches, or end during a run", source+expires)
 		}

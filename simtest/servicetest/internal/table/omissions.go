@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 )
@@ -68,4 +69,20 @@ func (l *learner) skipStored(reason string, names []string) {
 	l.say(crashtable.ListAll("not checked, since "+reason, shown)...)
 }
 
-const unlisted = "they cannot be listed"
+const unlisted = "they look like logs, belong to no step, or cannot be listed"
+
+// uncompared implements crashtable.Run.Uncompared, for data that the references may lack.
+func (r *trial) uncompared() map[string][]string {
+	var surplus []string
+	for _, v := range r.verdicts {
+		for _, d := range v.Tolerated() {
+			if d.Tolerated == outcome.Surplus {
+				surplus = append(surplus, outcome.SurplusOf(d.Source))
+			}
+		}
+	}
+	return map[string][]string{
+		"a surplus key that expires may be a spare session or a second voucher": surplus,
+		"a fault leaves them, and they may be logs or temporary files":          r.files.Uncompared(r.run.Storage),
+	}
+}
