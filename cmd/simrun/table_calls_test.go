@@ -93,7 +93,7 @@ func TestAWorkerWithItsOwnAgentAFixedPortAndALongLeaseIsJudged(t *testing.T) {
 	worker := service(t, "-jobs", "-silent", "-charge", "plain", "-provider", "https://pay.example", "-own-agent",
 		"-lease", "10m", "-listen", "127.0.0.1:8080")
 	out := wantIsolatedTable(t, exitViolated, "--worker", worker, "--publisher", worker+" -publish", "--only", "heartbeat-stall")
-	wantInOrder(t, out, doubledCharge, "fix: an idempotency key that stays the same", "accept: ", "job on after 1", "Fencing: holds.")
+	wantInOrder(t, out, doubledCharge, "fix: an idempotency key that stays the same", "accept: ", "job on within 1", "Fencing: holds.")
 }
 
 func TestAKeyWithAnotherBodyIsRefusedAndReported(t *testing.T) {

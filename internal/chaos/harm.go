@@ -58,6 +58,7 @@ func explain(result *reports.Result, round *player.Round, window string) {
 		return
 	}
 	outcomes := scenarios.Outcomes(round.Journal)
+	isStuck := slices.ContainsFunc(result.Checks, func(c reports.Check) bool { return c.Name == check.Convergence && check.IsViolated(c) })
 	for i := range result.Checks {
 		c := &result.Checks[i]
 		key, subject, ofData := check.SplitHarm(c)
@@ -91,6 +92,9 @@ func explain(result *reports.Result, round *player.Round, window string) {
 				v.Harm += ": " + subject
 			}
 			v.Fix = check.FixOf(key, subject, &round.Run, round.Foreign)
+			if (key == check.Lost || key == check.Undone) && isStuck { // the work is missing because no attempt follows
+				v.Fix = check.FixOf(check.Convergence, "", &round.Run, round.Foreign)
+			}
 			if v.Fix != "" {
 				v.Story += "\nfix: " + v.Fix
 			}

@@ -209,12 +209,28 @@ func Limit(crashes, failures history.Trace, q *queue.Description) reports.Check 
 
 // CountEffects counts the first steps of handlers that have had an effect.
 func CountEffects(trace history.Trace, q *queue.Description) (count int) {
-	for _, step := range trace {
-		if step.Changes && slices.Contains(q.Starts, step.Name) {
+	for i, step := range trace {
+		if step.Changes && slices.Contains(q.Starts, step.Name) && (!step.InTransaction || isCommitted(trace[i:])) {
 			count++
 		}
 	}
 	return count
+}
+
+// isCommitted reports whether the process of a trace's first step commits before its next handler
+// starts.
+func isCommitted(trace history.Trace) bool {
+	write := &trace[0]
+	for _, step := range trace[1:] {
+		switch {
+		case !step.IsBy(write):
+		case step.Name == history.Commit && !step.Fails:
+			return true
+		case step.Kind == history.HandlerStart:
+			return false
+		}
+	}
+	return false
 }
 
 // IsGuarantee reports whether a name is that of a check of this file.

@@ -16,7 +16,7 @@ var jobLife = &queue.Description{
 }
 
 // traceOf parses steps such as "a claim": a process, and what it does. A command may be followed by
-// "stale", "refused" and the ID of another job.
+// "stale", "uncommitted", "refused" and the ID of another job.
 func traceOf(text string) (trace history.Trace) {
 	for line := range strings.SplitSeq(text, ",") {
 		words := strings.Fields(line)
@@ -34,6 +34,8 @@ func traceOf(text string) (trace history.Trace) {
 			switch word {
 			case "stale":
 				step.IsStale = true
+			case "uncommitted":
+				step.InTransaction = true
 			case "refused":
 				step.Changes = false
 			default:
@@ -78,6 +80,20 @@ func TestATraceDecidesAGuaranteeUnlessAStallLeavesItOpen(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s after %q: want %q, got %q", c.row, c.trace, c.want, got)
+		}
+	}
+}
+
+func TestAWriteInATransactionIsAnEffectOnlyWithItsCommit(t *testing.T) {
+	q := &queue.Description{Starts: []string{"pay"}}
+	for text, want := range map[string]int{
+		"a pay, a fault, b pay": 2,
+		"a pay uncommitted, a fault, b pay uncommitted, b commitTransaction":             1,
+		"a pay uncommitted, a starts, a pay uncommitted, a commitTransaction":            1,
+		"a pay uncommitted, a commitTransaction, b pay uncommitted, b commitTransaction": 2,
+	} {
+		if got := CountEffects(traceOf(text), q); got != want {
+			t.Errorf("%s: %d effects, want %d", text, got, want)
 		}
 	}
 }

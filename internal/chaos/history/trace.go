@@ -69,6 +69,8 @@ type Step struct {
 
 	// Deletes holds for a command that deletes, and Fails for one whose reply is an error.
 	Deletes, Fails bool
+	// InTransaction holds for a command whose change lasts only if a Commit follows.
+	InTransaction bool
 	// IsOwn says that a worker has sent the command to a collection outside its queue.
 	IsOwn bool
 }

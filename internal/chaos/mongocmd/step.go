@@ -16,7 +16,7 @@ import (
 // Step describes the command before it is sent.
 func (c *Command) Step(name, source string) *history.Step {
 	step := &history.Step{
-		Kind: history.Command, Name: name, Collection: source, Creates: c.Kind == store.Insert,
+		Kind: history.Command, Name: name, Collection: source, Creates: c.Kind == store.Insert, InTransaction: c.InTransaction(),
 		Writes:  c.IsWrite() || c.Verb == history.Commit || OutputStage(c.Body) != nil,
 		Deletes: c.Kind == store.Delete || document.Get(c.Body, "remove") == true,
 	}
