@@ -21,7 +21,7 @@ import (
 var numbering = Property{
 	ID: "I6", Name: "numbering",
 	Statement: "Exactly one next attempt follows a failed or lost one, never none and never two, after the policy's backoff, " +
-		"until the retries run out.",
+		"until the retries run out. No attempt comes before its event's delay or snooze has ended.",
 	SkipsCommands: true,
 	New:           func() Checker { return &numberingChecker{unlocked: map[string]bool{}} },
 }

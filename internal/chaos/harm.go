@@ -114,7 +114,10 @@ func addTimeline(result *reports.Result, round *player.Round) {
 	}
 }
 
-func acceptance(line string) string { return "accept: --known " + shell.Quote(line) }
+// AcceptWith begins the line of a failure's story that says how to accept it.
+const AcceptWith = "accept: --known "
+
+func acceptance(line string) string { return AcceptWith + shell.Quote(line) }
 
 // topicsOf returns the topic of a document that the violation names. Without one, it returns those
 // of the events that have had trouble, or else all of the round.

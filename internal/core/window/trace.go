@@ -116,7 +116,11 @@ func (t *Trace) read(j *journal.Journal) {
 			t.lives[j.ProcessName(event.Process)] = data.Number
 		case *journal.Command:
 			if data.Point != "" {
-				call = add(data.Point, timeline.Command(data))
+				text := timeline.Command(data)
+				if data.Collection != "" && faultspec.BackendOf(data.Point) == faultspec.Engine { // no line of the user's tells its commands apart
+					text += " (" + data.Point + ")"
+				}
+				call = add(data.Point, text)
 				call.Op = data.Operation()
 				call.Access = accessOf(data, call.Op)
 				call.object = call.Access.Subject

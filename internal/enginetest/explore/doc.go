@@ -10,6 +10,8 @@
 //   - [Random] draws cases, and can use PCT, or mutate those that reached something new.
 //   - Package sweep, which also generates the workloads, aims all faults and the API's calls.
 //
+// To offer one as a --strategy of "simrun explore", add it to campaign.Strategies.
+//
 // A search uses all cores, with one run on each. What it visits depends only on its options, not on
 // the number of cores, unless one of its [Limits] cuts it short.
 //

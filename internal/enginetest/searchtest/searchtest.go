@@ -4,6 +4,7 @@ package searchtest
 
 import (
 	"flag"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -78,5 +79,7 @@ func Require(t *testing.T, strategy explore.Strategy, observers ...func(*explore
 func Report(run *scenarios.Run, violation properties.Violation) string {
 	var saved strings.Builder
 	_ = savedrun.NewRegression(run).Write(&saved) // a strings.Builder does not fail
-	return Explain(run.Journal, violation) + "\nsave this run in a file, and run \"go run ./cmd/simrun replay FILE\":\n" + saved.String()
+	return fmt.Sprintf("%s\nthis is the simplest run that was found to fail, so it may lack events or faults of the test's own.\n"+
+		"--at %d shows its documents at the violation. Save it in a file, and run \"go run ./cmd/simrun replay FILE\":\n%s",
+		Explain(run.Journal, violation), violation.Step, &saved)
 }

@@ -9,7 +9,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/testjson"
+	"github.com/fencepost-sim/fencepost/internal/chaos"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/reports"
 )
 
 func TestCrashTablesReachTheTerminalAndTheSummary(t *testing.T) {
@@ -58,5 +60,19 @@ func TestLogOfAFailureLeavesOutTheCells(t *testing.T) {
 	tested.add(testjson.Event{Action: "fail", Package: "app", Test: "TestLock"})
 	if got := fmt.Sprint(tested.results[0].Checks); !strings.Contains(got, "violated: free") || strings.Contains(got, "ATTR") {
 		t.Error(got)
+	}
+}
+
+func TestAWorkersTableIsShownInTheTermsOfAGate(t *testing.T) {
+	failure := reports.Violation{What: "it is", Story: chaos.AcceptWith + "'doubled in ledger'\n"}
+	var out strings.Builder
+	describeStage(&out, "table", []reports.Result{{
+		Kind: "chaos", Name: "first-row", Note: "Fencing: holds", CrashTables: []reports.TestTable{{Test: "the service"}},
+		Checks: []reports.Check{{Name: "doubled in ledger", Violations: []reports.Violation{failure}}},
+	}}, 0)
+	for _, want := range []string{"note  Fencing: holds", "table the service: ", "under known in the gate's file, add - 'doubled in ledger'"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("want %q in:\n%s", want, &out)
+		}
 	}
 }

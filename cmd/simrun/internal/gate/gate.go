@@ -126,12 +126,16 @@ func describeStage(out io.Writer, name string, results []reports.Result, took ti
 		} else if result.Skipped != "" {
 			fmt.Fprintf(out, "  SKIP  %s: %s\n", result.Name, result.Skipped)
 		}
+		about := result.Name + ": "
+		if result.Kind == "chaos" && len(result.CrashTables) > 0 { // the first row carries what holds for all
+			about = ""
+		}
 		if result.Note != "" {
-			fmt.Fprintf(out, "  note  %s: %s\n", result.Name, result.Note)
+			fmt.Fprintf(out, "  note  %s%s\n", about, result.Note)
 		}
 		for _, table := range result.CrashTables {
 			text := strings.ReplaceAll(table.Table.String(), "\n", "\n        ")
-			fmt.Fprintf(out, "  table %s: %s: %s\n", result.Name, table.Test, text)
+			fmt.Fprintf(out, "  table %s%s: %s\n", about, table.Test, text)
 		}
 		for _, check := range result.Checks {
 			shown := check.Violations // those of a test are of different invariants
@@ -142,6 +146,9 @@ func describeStage(out io.Writer, name string, results []reports.Result, took ti
 				fmt.Fprintf(out, "  FAIL  %s: %s: %s\n", result.Name, check.Label(), violation.What)
 				if result.Kind == "chaos" { // the values that differ, and the line that accepts the failure
 					for line := range strings.Lines(violation.Story) {
+						if known, accepts := strings.CutPrefix(line, chaos.AcceptWith); accepts { // a gate has no such flag
+							line = "accept: under known in the gate's file, add - " + known
+						}
 						fmt.Fprint(out, "        ", line)
 					}
 				}
