@@ -210,7 +210,7 @@ func (p *Process) handleExit(exitErr error) (restarts bool, pause time.Duration)
 	p.running = nil
 	killed, stopping := p.killed, p.stopping
 	p.mu.Unlock()
-	p.closeConnections()
+	p.closeConnections(false)
 	defer close(p.exited)
 	switch {
 	case killed:

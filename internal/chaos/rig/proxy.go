@@ -69,6 +69,8 @@ type proxyConn struct {
 	client  net.Conn
 	server  net.Conn    // nil until the first request
 	writing atomic.Bool // a write is in flight on the server
+	// isMonitor says that the last request was a hello.
+	isMonitor atomic.Bool
 	// wantsNoReply says that the current request is a write with w: 0.
 	wantsNoReply bool
 }
@@ -113,7 +115,7 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 		return k.ensureConnected() && k.send(x.Request)
 	}
 	x.Request.AskOnce()
-	if x.IsHello() {
+	if k.isMonitor.Store(x.IsHello()); x.IsHello() {
 		return k.forwardHello(x.Request)
 	}
 	if x.Verb == "getMore" { // on a change stream it waits for a write
@@ -211,11 +213,14 @@ func (k *proxyConn) answer(reply wire.Frame) bool {
 }
 
 // closeConnections closes all client connections, and the server connections with no write in
-// flight.
-func (p *Process) closeConnections() {
+// flight. With sparesMonitors it leaves those of the driver's monitors.
+func (p *Process) closeConnections(sparesMonitors bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, k := range p.conns {
+		if sparesMonitors && k.isMonitor.Load() {
+			continue
+		}
 		_ = k.client.Close()
 		if k.server != nil && !k.writing.Load() {
 			_ = k.server.Close()
@@ -250,5 +255,7 @@ func (p *Process) Partition(span time.Duration) {
 	p.mu.Lock()
 	p.partitionedUntil = p.rig.Now() + span
 	p.mu.Unlock()
-	p.closeConnections()
+	// A monitor's connection is closed at its next hello. Only the proxy makes Node's driver poll,
+	// and that poll never ends if it is written to a connection that has just been closed.
+	p.closeConnections(true)
 }
