@@ -115,7 +115,8 @@ func (k *proxyConn) forward(request wire.Frame) (keepOpen bool) {
 		return k.ensureConnected() && k.send(x.Request)
 	}
 	x.Request.AskOnce()
-	if k.isMonitor.Store(x.IsHello()); x.IsHello() {
+	k.isMonitor.Store(x.IsHello())
+	if x.IsHello() {
 		return k.forwardHello(x.Request)
 	}
 	if x.Verb == "getMore" { // on a change stream it waits for a write
