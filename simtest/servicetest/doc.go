@@ -64,15 +64,14 @@
 //     SQLite's user_version counts, but not a full-text index with external content.
 //   - Kafka: the key, value and headers of each record, and the order of those with one key. In a
 //     topic with transactions, a stored offset counts as an ID.
-//   - Redis: a key with a TTL of over an hour, and its expiry, unless the key looks like a cache, a
-//     lock or a rate limit. A key looks like a cache by its name, or if a read or a miss fills it.
-//     A TTL with jitter cannot be compared, and is named like redis:session:*.expiry.
+//   - Redis: a key with a TTL of over an hour, and its expiry, unless a read or a miss fills it. A
+//     TTL with jitter cannot be compared, and is named like redis:session:*.expiry.
 //   - Files: a text of up to 64 KB with its IDs and times masked, and any other file by its digest.
-//     A file that only a fault leaves is not compared if it is appended to, or named like *.tmp,
-//     *.part, *.log, .*, tmp/* or cache/*. A file that stays open for appending, such as a ledger,
-//     is compared unless its name or its first line looks like a log's. A file that is opened with
-//     O_RDWR and then locked, resized or written out of sequence marks its folder as a database,
-//     which is not compared.
+//     A file is not compared if no reference ends with one of its pattern, or if a run without
+//     faults renames or removes it. A file that stays open for appending, such as a ledger, is
+//     compared unless its first line begins with a time or has a log level. A file that is opened
+//     with O_RDWR and then locked, resized or written out of sequence marks its folder as a
+//     database, which is not compared.
 //   - JSON arrays: their order, if all references agree on it. An empty one is not null.
 //   - Outside calls: a call may move its credentials from a header into its body, as x/oauth2 does
 //     after a refusal.
@@ -89,10 +88,11 @@
 //     explain. In a late answer, only a fall to 0 shows that. Any other change cannot be compared,
 //     nor can the rest of an answer that has other words, another flag or another status.
 //
-// A count that has risen by one for each further try is an undecided finding if the step adds its
-// record or changes other fields of it, and writes to that table more than once. So is a field of
-// such a record that only a failed try fills in. Under an idempotency key, a repeated row is minor
-// if a plain repeat adds it while it skips other work, as with a log of requests.
+// A count that has risen by one for each further try cannot be compared if the step adds its record
+// or changes other fields of it, and writes to that table more than once. Nor can a field of such a
+// record that is empty or 0 in the reference, and that a failed try fills in. Under an idempotency
+// key, a repeated row is minor if a plain repeat adds it while it skips other work, as with a log
+// of requests.
 //
 // In the row "without a retry", no table may end with fewer records, and no file with fewer bytes,
 // than it has both before and after the step. Nor may an earlier record get the time, the flag or

@@ -12,8 +12,10 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -54,7 +56,9 @@ func TestFileThatStaysOpenIsComparedUnlessItIsALog(t *testing.T) {
 		return nil
 	}
 	options := only(faults.Crash)
-	mustContain(t, findingsOf(t, options, appending("ledger.csv", entry))[0].Name, "loses file:ledger.csv")
+	for _, name := range []string{"ledger.csv", "ledger.log"} {
+		wantFindings(t, options, appending(name, entry), "POST /pay loses file:"+name)
+	}
 	wantPass(t, options, appending("events.txt", line), "file:events.txt")
 	wantPass(t, options, ignoring(appending("events.txt", line), "file:events.txt"), "")
 }
@@ -68,18 +72,59 @@ func TestFileWhoseWriteMayFailIsOnlyNamed(t *testing.T) {
 	wantPass(t, only(faults.Crash), ignoring(noting, "file:requests.txt.content"), "")
 }
 
-func TestFileThatOnlyAFaultLeavesIsNamed(t *testing.T) {
-	refunding := func(w *simtest.World) servicetest.Service {
-		path := w.Disk("api").Path("cache/refund")
-		return onRedis(func(db *redis.Client, _ *http.Request) error {
-			if err := do(db, "sadd", "payments", 17).Err(); err != nil {
-				return errors.Join(err, writeWith(path, os.O_WRONLY, []byte("100")))
+func TestFileThatGrowsWithoutAnyRequestIsOnlyNamed(t *testing.T) {
+	open := func(w *simtest.World) servicetest.Service {
+		s := onRedis(func(db *redis.Client, _ *http.Request) error { return do(db, "sadd", "payments", 17).Err() }, "/pay")(w)
+		path, serve := w.Disk("api").Path("app.log"), s.Funcs["api"]
+		s.Funcs["api"] = func(ctx context.Context, p *simtest.Process) error {
+			file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+			if err != nil {
+				return err
 			}
-			return nil
-		}, "/pay")(w)
+			go func() {
+				for ; ctx.Err() == nil; time.Sleep(3 * time.Second) {
+					fmt.Fprintln(file, "still alive")
+				}
+			}()
+			return serve(ctx, p)
+		}
+		return s
 	}
-	wantPass(t, only(faults.LoseReply), refunding, "file:cache/refund")
-	wantPass(t, only(faults.LoseReply), ignoring(refunding, "file:cache/refund"), "")
+	wantPass(t, likely(faults.Crash), open, "file:app.log")
+}
+
+func TestFileThatOnlyAFaultLeavesIsNamed(t *testing.T) {
+	refunding := func(name string) opener {
+		return func(w *simtest.World) servicetest.Service {
+			path := w.Disk("api").Path(name)
+			return onRedis(func(db *redis.Client, _ *http.Request) error {
+				if err := do(db, "sadd", "payments", 17).Err(); err != nil {
+					return errors.Join(err, writeWith(path, os.O_WRONLY, []byte("100")))
+				}
+				return nil
+			}, "/pay")(w)
+		}
+	}
+	for _, name := range []string{"cache/refund", "refund"} {
+		wantPass(t, only(faults.LoseReply), refunding(name), "file:"+name)
+	}
+	wantPass(t, only(faults.LoseReply), ignoring(refunding("refund"), "file:refund"), "")
+}
+
+// Its random name has the same pattern as that of the file which it becomes.
+func TestTemporaryFileIsKnownByItsUse(t *testing.T) {
+	open := onDisk(func(disk simtest.Disk, _ *http.Request) error {
+		if stored, _ := filepath.Glob(disk.Path("uploads/*[0-9]")); len(stored) > 0 {
+			return nil
+		}
+		name := disk.Path(fmt.Sprint("uploads/", rand.Uint64()))
+		return errors.Join(writeWith(name+".draft", os.O_WRONLY, []byte("image")), os.Rename(name+".draft", name))
+	})
+	for _, f := range findingsOf(t, likely(faults.Crash), open) {
+		if f.Severity != "wrong without a fault" { // two copies can pass the check
+			t.Error(f.Story())
+		}
+	}
 }
 
 func TestAnyNumberOfLogsCanBeIgnored(t *testing.T) {

@@ -70,7 +70,9 @@ func crediting(key string, ttl time.Duration) opener {
 }
 
 func TestKeyThatOutlivesTheRunIsCompared(t *testing.T) {
-	wantFindings(t, failedCalls, crediting("credit", 24*time.Hour), "POST /pay stops halfway and loses redis:credit")
+	for _, key := range []string{"credit", "cache:credit"} {
+		wantFindings(t, failedCalls, crediting(key, 24*time.Hour), "POST /pay stops halfway and loses redis:"+key)
+	}
 }
 
 func TestSurplusKeyIsNamedUntilTheUserSaysSo(t *testing.T) {
@@ -105,7 +107,6 @@ func TestKeyWhoseWriteMayFailIsOnlyNamed(t *testing.T) {
 func TestKeyThatMayBeACacheIsNamedUntilTheUserSaysSo(t *testing.T) {
 	wantPass(t, failedCalls, crediting("credit", 10*time.Minute), "redis:credit")
 	cache := crediting("cache:credit", 24*time.Hour)
-	wantPass(t, failedCalls, cache, "redis:cache:credit")
 	wantPass(t, failedCalls, changed(cache, func(s *servicetest.Service) { s.Caches = []string{"cache:*"} }), "")
 	wantPass(t, failedCalls, ignoring(cache, "redis:cache:*"), "")
 
@@ -116,6 +117,61 @@ func TestKeyThatMayBeACacheIsNamedUntilTheUserSaysSo(t *testing.T) {
 		return db.SAdd(r.Context(), "payments", 17).Err()
 	}, "/pay")
 	wantPass(t, failedCalls, filledOnMiss, "redis:rates")
+}
+
+func TestShortLivedKeyThatOnlyAFaultLeavesIsNamed(t *testing.T) {
+	refunding := func(ttl int) opener {
+		return onRedis(func(db *redis.Client, _ *http.Request) error {
+			err := do(db, "sadd", "payments", 17).Err()
+			if err != nil {
+				do(db, "setex", "refund", ttl, 100)
+			}
+			return err
+		}, "/pay")
+	}
+	options := likely(faults.LoseReply)
+	wantPass(t, options, refunding(600), "redis:refund")
+	wantPass(t, options, ignoring(refunding(600), "redis:refund"), "")
+	wantPass(t, options, refunding(1), "") // the run outlasts it
+}
+
+// A crash loses the key in both twins. Only the worker that insists on its write needs it.
+func TestKeyThatAWorkerMayFailToWriteIsOnlyNamed(t *testing.T) {
+	warming := func(insists bool) opener {
+		return flowing{
+			flow: posting("/jobs"), every: 2 * time.Second,
+			serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+				return "", do(db, "hsetnx", "job", "status", "due").Err()
+			},
+			poll: func(ctx context.Context, db *redis.Client) {
+				if db.HGet(ctx, "job", "status").Val() != "due" || do(db, "hset", "job", "status", "done").Err() != nil {
+					return
+				}
+				for do(db, "setex", "front", 86400, "lamp").Err() != nil && insists {
+					time.Sleep(time.Second)
+				}
+			},
+		}.open
+	}
+	options := likely(faults.Crash)
+	wantPass(t, options, warming(false), "redis:front")
+	wantPass(t, options, ignoring(warming(false), "redis:front"), "")
+	wantFindings(t, options, warming(true), "POST /jobs in worker stops halfway and loses redis:front")
+}
+
+func TestExpiringCountOfRequestsIsOnlyNamed(t *testing.T) {
+	adding := func(key string, amount int) opener {
+		return onRedis(func(db *redis.Client, _ *http.Request) error {
+			const script = `redis.call("incrby", KEYS[1], ARGV[1]) return redis.call("expire", KEYS[1], 86400)`
+			if err := do(db, "eval", script, 1, key, amount).Err(); err != nil {
+				return err
+			}
+			return do(db, "sadd", "payments", 17).Err()
+		}, "/pay")
+	}
+	options := likely(faults.LoseCall)
+	wantPass(t, options, adding("quota", 1), "redis:quota")
+	wantFindings(t, options, adding("ratelimit", 45), "a repeat of POST /pay affects redis:ratelimit")
 }
 
 func TestLongLivedKeyThatGetsNoExpiryKeepsItsName(t *testing.T) {
@@ -254,7 +310,7 @@ func TestAnswerThatMaySayWhatWentWrongIsNamed(t *testing.T) {
 	}
 }
 
-func TestStoredMeasureIsUndecidedOnlyIfTheReferenceLacksIt(t *testing.T) {
+func TestStoredMeasureIsOnlyNamedIfTheReferenceLacksIt(t *testing.T) {
 	storing := func(field string, usual, afterError any) opener {
 		return onRedisFlow(func(db *redis.Client, _ string) error {
 			value := usual
@@ -265,9 +321,7 @@ func TestStoredMeasureIsUndecidedOnlyIfTheReferenceLacksIt(t *testing.T) {
 		}, "/import")
 	}
 	timed := storing("took_ms", 0, 200)
-	if text := printed(t, failedCalls, timed); !strings.Contains(text, "undecided") || strings.Contains(text, "ignore redis") {
-		t.Error(text)
-	}
+	wantPass(t, failedCalls, timed, "redis:import.took_ms")
 	wantPass(t, failedCalls, ignoring(timed, "redis:import.took_ms"), "")
 	for _, open := range []opener{storing("duration", 720, 0), storing("duration", "2h", "1h"), storing("entries", 2, 5)} {
 		if found := wantFindings(t, failedCalls, open, "POST /import changes redis:import"); found[0].Severity != "told success" {

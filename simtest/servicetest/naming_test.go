@@ -71,7 +71,7 @@ func TestCommandTellsARarerCauseFromTheRace(t *testing.T) {
 	mustContain(t, answered(t, options, twin(true)), "gone: "+name, "beside it: POST /comment repeats redis:pages (at least once, unknown result of redis)")
 }
 
-func TestCountInAJobIsUndecidedIfEachTryAddsOne(t *testing.T) {
+func TestCountInAJobIsOnlyNamedIfEachTryAddsOne(t *testing.T) {
 	counting := func(field string, step int) opener {
 		return flowing{
 			flow: posting("/jobs"), every: 2 * time.Second,
@@ -87,13 +87,39 @@ func TestCountInAJobIsUndecidedIfEachTryAddsOne(t *testing.T) {
 	}
 	options := likely(faults.LoseCall)
 	for _, field := range []string{"retry_count", "balance"} {
-		for step, class := range map[int]string{1: "undecided", 45: "told success"} {
-			if found := findingsOf(t, options, counting(field, step))[0]; found.Severity != class || found.Ignore != nil {
-				t.Error(found.Story())
-			}
+		wantPass(t, options, counting(field, 1), "redis:job."+field)
+		if found := findingsOf(t, options, counting(field, 45))[0]; found.Severity != "told success" || found.Ignore != nil {
+			t.Error(found.Story())
 		}
 	}
-	wantFindings(t, options, ignoring(counting("retry_count", 1), "redis:job.retry_count"))
+	mustContain(t, printedWithV(t, options, counting("balance", 1)), "right for a note of tries and wrong for an amount: redis:job.balance", "ignore NAME")
+	wantPass(t, options, ignoring(counting("retry_count", 1), "redis:job.retry_count"), "")
+}
+
+func TestNoteOfATryHidesNoFindingOfItsRun(t *testing.T) {
+	working := func(givesUp bool) opener {
+		return flowing{
+			flow: posting("/jobs"), every: time.Second,
+			serve: func(_ context.Context, db *redis.Client, _ string) (string, error) {
+				return "", do(db, "eval", "return redis.call('exists', 'job') == 0 and redis.call('hset', 'job', 'status', 'due', 'attempts', 0, 'last_error', '') or 0", 0).Err()
+			},
+			poll: func(ctx context.Context, db *redis.Client) {
+				if db.HGet(ctx, "job", "status").Val() != "due" {
+					return
+				}
+				if err := do(db, "hset", "job", "status", "done").Err(); err != nil {
+					if do(db, "hset", "job", "status", "done", "attempts", 1, "last_error", "not stored").Err() == nil && givesUp {
+						<-ctx.Done()
+					}
+				}
+			},
+		}.open
+	}
+	options := likely(faults.LoseCall)
+	if found := wantFindings(t, options, working(true), "worker takes no new work"); found[0].Severity != "stuck" {
+		t.Error(found[0].Story())
+	}
+	wantPass(t, options, working(false), "redis:job.attempts, redis:job.last_error")
 }
 
 // The retry after a refused mail has made more writes to the job than usual, yet the last is lost.
@@ -117,10 +143,9 @@ func TestJobThatStaysClaimedAfterARetryHasStoppedHalfway(t *testing.T) {
 		},
 	}.open
 	options := only(faults.LoseCall)
-	const counter = "POST /jobs in worker repeats redis:job"
-	found := wantFindings(t, options, open, "POST /jobs in worker stops halfway and loses POST mail.example/send, redis:job", counter)
+	found := wantFindings(t, options, open, "POST /jobs in worker stops halfway and loses POST mail.example/send, redis:job")
 	hasBoth := func(line string) bool { return strings.Contains(line, "sending") && strings.Contains(line, "attempts") }
-	if !slices.ContainsFunc(found[0].Approved, hasBoth) || !found[1].IsMinor {
+	if !slices.ContainsFunc(found[0].Approved, hasBoth) {
 		t.Error(printed(t, options, open))
 	}
 }

@@ -34,6 +34,8 @@ type Files struct {
 	usual map[string]bool
 	// appended holds the patterns of the files that the first run has opened for appending.
 	appended map[string]bool
+	// temporary holds the patterns of the paths that the first run has used and never listed.
+	temporary []string
 }
 
 // NewFiles returns one for the first run. A file is left out if only hosts for which isOwn does not
@@ -42,9 +44,9 @@ func NewFiles(isOwn func(host string) bool) *Files {
 	return &Files{isOwn: isOwn, skipped: map[string]bool{}, usual: map[string]bool{}, appended: map[string]bool{}}
 }
 
-// Learn takes the states of that run, from the one before its first step. It skips the files that
-// no step changes, since a restart may write those again.
-func (f *Files) Learn(states ...[]state.Record) {
+// Learn takes the paths in the operations of that run, and its states from the one before its first
+// step. It skips the files that no step changes, since a restart may write those again.
+func (f *Files) Learn(used []string, states ...[]state.Record) {
 	f.isLearned = true
 	initial := contentsBySource(states[0])
 	for source := range initial {
@@ -60,6 +62,20 @@ func (f *Files) Learn(states ...[]state.Record) {
 	for source := range initial {
 		f.skipped[source] = true
 	}
+	usual := slices.Collect(maps.Keys(f.usual))
+	for _, name := range used {
+		pattern := state.General(name)
+		isListed := slices.ContainsFunc(usual, func(source string) bool { return isPathOf(source, pattern) })
+		if !isListed && !slices.Contains(f.temporary, pattern) {
+			f.temporary = append(f.temporary, pattern)
+		}
+	}
+}
+
+// isPathOf takes the pattern of an operation's path, which may be only the base name.
+func isPathOf(source, pattern string) bool {
+	name := strings.TrimPrefix(source, state.FilePrefix)
+	return pattern == path.Base(name) || strings.HasSuffix("/"+pattern, "/"+strings.TrimPrefix(name, "/"))
 }
 
 func contentsBySource(records []state.Record) map[string][]state.Value {
@@ -76,6 +92,9 @@ func contentsBySource(records []state.Record) map[string][]state.Value {
 func (f *Files) Filter(records []state.Record) []state.Record {
 	return slices.DeleteFunc(slices.Clone(records), func(r state.Record) bool { return r.Kind == state.File && f.skipped[r.Source] })
 }
+
+// IsUsual reports whether the first run has listed a file of a source.
+func (f *Files) IsUsual(source string) bool { return f != nil && f.usual[source] }
 
 // IsAppended reports whether programs append to the files of a source, as to a log or a ledger.
 func (f *Files) IsAppended(source string) bool { return f != nil && f.appended[source] }
@@ -109,19 +128,12 @@ func (f *Files) leftOut(all []simdisk.Listed) []simdisk.Listed {
 	return slices.DeleteFunc(plain, func(file simdisk.Listed) bool { return !file.Written || isCompared[file.Path] })
 }
 
-// transient matches the usual names of logs, of temporary files and of caches. Such a file makes a
-// pass partial, so the guess neither accuses nor passes anything.
-var transient = regexp.MustCompile(`(?i)(^|/)(logs?|\.?cache)/|(^|/)te?mp/[^/]+$|(^|/)\.[^/]+$|\.(log|te?mp|part|partial|lock|pid|swp)([-_.\d]|$)|~$`)
-
 // logLine matches the start of a line from package log or slog, or from a logger like those.
 var logLine = regexp.MustCompile(`^\[?\d{4}[/-]\d\d[/-]\d\d[T ]\d\d:\d\d[\d:.Z+-]*\]?\s|\b(level|lvl|severity)"?[=:]|\b(DEBUG|INFO|WARN|ERROR)\b`)
 
-var logName = regexp.MustCompile(`(?i)(^|[^a-z])(logs?|out|output|stdout|stderr|access|debug|trace|errors?)($|[^a-z])`)
-
-// isLog takes a file that stays open. It is one if each start empties it, or by its name or its
-// first line.
+// isLog takes a file that stays open. It is one if each start empties it, or by its first line.
 func isLog(file simdisk.Listed) bool {
-	if !file.IsAppended || transient.MatchString(file.Name) || logName.MatchString(path.Base(file.Name)) {
+	if !file.IsAppended {
 		return true
 	}
 	record, err := recordOf(file)
@@ -175,13 +187,13 @@ func (f *Files) isDatabase(file simdisk.Listed) bool {
 	return file.IsOpen
 }
 
-// isScratch reports whether a file counts as a log, a cache or a temporary file. Only a file
-// that no step leaves without a fault can be one.
+// isScratch reports whether a file counts as a log or a temporary file. No step leaves it without a
+// fault, and it is appended to, or the first run has renamed or removed one like it.
 func (f *Files) isScratch(file simdisk.Listed) bool {
 	if !f.isLearned || f.usual[sourceOf(file)] {
 		return false
 	}
-	return file.IsAppended || transient.MatchString(file.Name)
+	return file.IsAppended || slices.ContainsFunc(f.temporary, func(pattern string) bool { return isPathOf(sourceOf(file), pattern) })
 }
 
 func sourceOf(file simdisk.Listed) string { return state.FilePrefix + state.General(file.Name) }

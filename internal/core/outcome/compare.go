@@ -32,7 +32,9 @@ func (f *Form) Compare(before, want, got *Snapshot) Outcome {
 	for _, change := range c.amongAlike() {
 		all = append(all, changeOf(Record{}, change))
 	}
-	if len(all) == 0 { // or else the lag may only follow from a record that differs
+	// A lag may only follow from a record that differs, unless that has a mere note of a try.
+	mayCauseLag := func(d Difference) bool { return len(d.Records) == 0 || d.Records[0].Tries == 0 }
+	if !slices.ContainsFunc(all, mayCauseLag) {
 		for _, change := range c.newLags() {
 			all = append(all, changeOf(Record{}, change))
 		}

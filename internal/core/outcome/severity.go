@@ -18,7 +18,6 @@ const (
 	Stuck
 	WrongInDeploy
 	ToldSuccess
-	Undecided
 	LeftBehind
 	Refused
 	NotSerializable
@@ -32,7 +31,6 @@ var severities = [...]struct{ name, meaning string }{
 	WrongWithoutFault: {"wrong without a fault", "nothing has failed, but no correct sequential run ends like this"},
 	WrongInDeploy:     {"wrong in a deploy", "each version works alone, but the change from one to the other does harm"},
 	ToldSuccess:       {"told success", "the client has its success, but work is missing or wrong"},
-	Undecided:         {"undecided", "a further try has added to a field, which is right for a note of tries, and a bug for an amount"},
 	LeftBehind:        {"left behind", "all the work is done, and records of a failed try or of a restart remain"},
 	Refused:           {"told failure", "the client gets an error for a passing fault, or for work that is done"},
 	NotSerializable:   {"not serializable", "no order ends like this, but it shows no second success and no lost update"},

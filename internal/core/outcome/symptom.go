@@ -36,6 +36,8 @@ type Symptom struct {
 	IsOfRestart bool
 	// IsOfRepeat says that the step has it without any fault, if it is sent twice.
 	IsOfRepeat bool
+	// MayCountTries says that its origin has only fields which may note a further try.
+	MayCountTries bool
 	// Code is where a run without faults has the origin's effect, from the innermost line.
 	Code []Line
 	// During has the times of the origin's step in this run. It is nil if the steps' work is mixed.

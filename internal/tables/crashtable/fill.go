@@ -418,14 +418,14 @@ func (t *Filler) fill(table *Table, plans []Plan) error {
 		}
 	}
 	table.AddEndings(byCell)
-	tolerated := toleratedIn(slices.Concat(byCell...))
-	table.addUncompared(outcome.Uncompared, tolerated[outcome.Uncompared], t.Subject.Approvals)
 	for _, plan := range plans {
 		named := t.results[plan.Key()].uncompared
 		for _, reason := range slices.Sorted(maps.Keys(named)) {
 			table.addUncompared(reason, named[reason], t.Subject.Approvals)
 		}
 	}
+	tolerated := toleratedIn(slices.Concat(byCell...))
+	table.addUncompared(outcome.Uncompared, tolerated[outcome.Uncompared], t.Subject.Approvals) // those without a reason of their own
 	t.reviewApprovals(byCell)
 	table.listManners(slices.Concat(byCell...), t.Seed)
 	table.listTolerated(tolerated)

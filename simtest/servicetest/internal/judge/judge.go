@@ -38,6 +38,8 @@ type Control struct {
 	history.Control
 	// Usual has the differences of the scene's run without faults.
 	Usual []string
+	// Doubts has the clauses that may be right or wrong in this run, each with the reason.
+	Doubts map[string]string
 }
 
 // Judge compares a run with its references.
@@ -79,17 +81,16 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		if want.Overlap != nil && got.Race != nil {
 			j.End = l.ofOverlap(got, want, control, j.End)
 		}
-		if len(j.End) == 0 {
-			j.End = halted(got)
+		if control.leavesNoHarm(j.End) {
+			j.End = append(j.End, halted(got)...)
 		}
-		if len(j.End) == 0 {
-			j.End = l.notRenewed(got, want.AnyOf)
+		if control.leavesNoHarm(j.End) {
+			j.End = append(j.End, l.notRenewed(got, want.AnyOf)...)
 		}
 		if !want.IsContest() { // the flow's own order has those of the course too
 			j.Course = l.course(got, want)
 		}
-		isCompared := func(d outcome.Difference) bool { return d.Tolerated != outcome.Uncompared }
-		if !slices.ContainsFunc(j.End, isCompared) { // or else the answers may only follow from the state
+		if control.leavesNoHarm(j.End) { // or else the answers may only follow from the state
 			j.Course = append(j.Course, l.wrongAnswers(got, want.AnyOf)...)
 		}
 		l.addHang(&j, got, want)
@@ -100,6 +101,11 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 	if want.Mixture != nil && want.Mixture.IsControl {
 		j.Restart.Clauses = j.End.Clauses()
 		return Judgement{Restart: j.Restart}
+	}
+	for i, d := range j.End {
+		if control.Doubts[d.Line] != "" {
+			j.End[i].Tolerated = outcome.Uncompared
+		}
 	}
 	excuses := control.Restart.Clauses
 	if want.ExcusesHold {
@@ -120,6 +126,11 @@ func withoutConsequences(o outcome.Outcome, steps []observed.Step) outcome.Outco
 		}
 	}
 	return o
+}
+
+// leavesNoHarm reports whether each difference may be right, so that none can explain another harm.
+func (c Control) leavesNoHarm(o outcome.Outcome) bool {
+	return !slices.ContainsFunc(o, func(d outcome.Difference) bool { return d.Tolerated != outcome.Uncompared && c.Doubts[d.Line] == "" })
 }
 
 func (c Control) isUsual(clause string) bool { return slices.Contains(c.Usual, clause) }

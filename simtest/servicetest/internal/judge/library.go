@@ -7,6 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
@@ -189,6 +190,16 @@ func (l *Library) Usual(id scene.ID) *Reference {
 func (l *Library) HasPartialError(id string) bool {
 	for _, orders := range l.references {
 		if slices.ContainsFunc(orders, func(r *Reference) bool { return slices.Contains(r.Plain.PartialErrors, id) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// HasRecord reports whether some reference ends with a record that matches.
+func (l *Library) HasRecord(matches func(state.Record) bool) bool {
+	for _, orders := range l.references {
+		if slices.ContainsFunc(orders, func(r *Reference) bool { return slices.ContainsFunc(r.Plain.State.Records, matches) }) {
 			return true
 		}
 	}

@@ -10,25 +10,16 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
-// markUndecided overrides the class of a harm that a correct program can have too. No run tells a
-// job's attempts from a reward that it adds to its own record in each attempt.
-func (h harm) markUndecided() {
-	if h.needsNoFault() || h.ending.Cause().IsDeploy() || len(h.records) < len(h.items) || !all(h.records, h.mayCountTries) {
-		return
-	}
-	for _, it := range h.records {
-		if it.Severity.IsImportant() {
-			it.Severity = outcome.Undecided
-			it.Fix = outcome.Fix{}
-			it.Sites = []string{"tries in " + it.source()}
-		}
-	}
+// mayOnlyCountTries reports whether a correct program can have the harm too. No run tells a job's
+// attempts from a reward that it adds to its own record in each attempt.
+func (h harm) mayOnlyCountTries() bool {
+	return !h.needsNoFault() && !h.ending.Cause().IsDeploy() && len(h.records) == len(h.items) && all(h.records, h.mayCountTries)
 }
 
 // mayCountTries reports whether an item has only counts that have risen by one for each further
 // write, or fields that a run without faults leaves blank. Its record must be one that the step
 // works off: the step adds it or changes its other fields, and comes back to it after it has raised
-// a count. Any other number is the step's work.
+// a count. Any other number is the step's work, and so is all that an outside call has.
 func (h harm) mayCountTries(it *item) bool {
 	mayWriteIt := func(e Effect) bool { return e.Target == "" || state.IsTarget(it.source(), e.Target) }
 	countIn := func(writes []Write) int {
@@ -48,7 +39,8 @@ func (h harm) mayCountTries(it *item) bool {
 		return r.IsMissing() || (!r.IsOfTimes && slices.ContainsFunc(r.Fields, isOther))
 	}
 	isWorkedOff := h.task.count(it.source(), isOtherWork) > 0 && (!it.record.HasRisen || countIn(h.task.Writes) > 1)
-	return isWorkedOff && !h.task.lacks(it) && 0 < it.record.Tries && it.record.Tries <= float64(max(1, surplus))
+	isCall := state.HostOf(it.source()) != ""
+	return isWorkedOff && !isCall && !h.task.lacks(it) && 0 < it.record.Tries && it.record.Tries <= float64(max(1, surplus))
 }
 
 // Logs returns the sources that record each request of the step. A plain repeat adds a record to

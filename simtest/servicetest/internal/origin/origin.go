@@ -107,8 +107,12 @@ func (w Work) trace(run Run, e outcome.Ending) []*item {
 	return items
 }
 
+// items leaves out the differences that may be right, or a finding could be named after one.
 func (t *tracer) items() (all []*item) {
 	for i, d := range t.ending.Outcome {
+		if t.run.Doubts[d.Line] != "" {
+			continue
+		}
 		for k := range max(1, len(d.Records)) {
 			it := &item{Symptom: outcome.Symptom{Of: i}, difference: d}
 			if k < len(d.Records) {

@@ -53,17 +53,18 @@ func (t *tracer) refine(items []*item) {
 	for _, h := range t.harmsOf(items) {
 		facts := h.facts()
 		sites := h.sites(lookUp(classes, facts))
+		mayCountTries := h.mayOnlyCountTries()
 		for _, it := range h.items {
 			it.classify(facts)
 			it.Weight = h.weightOf(it)
 			it.Sites = sites
 			it.IsUpdate = h.isUpdate()
 			it.isCompleted = h.isCompleted()
+			it.MayCountTries = mayCountTries
 			if h.isPlainRepeat(it) && !h.step.HasKey && !h.undoesLaterStep(it) {
 				it.Collective = outcome.PlainRepeats
 			}
 		}
-		h.markUndecided()
 	}
 }
 

@@ -49,6 +49,8 @@ type Run struct {
 	Controls
 	// TellsReads says that the steps have their OfReads.
 	TellsReads bool `json:",omitempty"`
+	// Doubts is that of judge.Control.
+	Doubts map[string]string `json:",omitempty"`
 }
 
 // Controls has what the control runs of a run have shown.

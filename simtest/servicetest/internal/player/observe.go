@@ -39,14 +39,15 @@ func (p *Player) read() (outcome.Listing, error) {
 		}
 	}
 	records = p.app.anonymous(append(records, stored...))
-	if p.options.Omits != nil {
-		records = slices.DeleteFunc(records, p.options.Omits)
-	}
+	p.seen.Omitted = nil
 	listing := outcome.Listing{Records: records[:0], Start: p.Run.Start(), Lasted: p.Run.Now}
 	for _, r := range records {
-		if r.Kind == state.Lag {
+		switch {
+		case p.options.Omits != nil && p.options.Omits(r):
+			p.seen.Omitted = append(p.seen.Omitted, r)
+		case r.Kind == state.Lag:
 			listing.Lags = append(listing.Lags, r)
-		} else {
+		default:
 			listing.Records = append(listing.Records, r)
 		}
 	}

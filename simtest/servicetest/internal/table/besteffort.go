@@ -39,7 +39,8 @@ func (r *trial) tolerateQuietLosses() {
 }
 
 // isBestEffort reports whether the program goes on if the call that writes such data fails. It may
-// then lose that data in a crash too, or count a retry in it.
+// then lose that data in a crash too, or count a retry in it. A worker that drops its job on that
+// error looks the same as one that fills a cache last.
 func (r *trial) isBestEffort(d outcome.Difference) bool {
 	isTime := d.KeepsOldTime()
 	if r.surveyed == nil || (!isTime && !r.mayBeDispensable(d)) {
@@ -52,10 +53,6 @@ func (r *trial) isBestEffort(d outcome.Difference) bool {
 	for _, c := range slices.Backward(r.surveyed.Calls) {
 		isTried := slices.ContainsFunc(tried, func(other observed.Call) bool { return isSameWrite(c, other) })
 		if isTried || c.Event < r.surveyed.Begun.Event || !mayWriteTo(c, d.Source) {
-			continue
-		}
-		// A worker has no client to tell, so one that drops its job would seem to go on.
-		if !isTime && !slices.ContainsFunc(r.surveyed.Steps, func(s observed.Step) bool { return s.IsDuring(c) }) {
 			continue
 		}
 		tried = append(tried, c)

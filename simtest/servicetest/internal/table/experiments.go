@@ -10,7 +10,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/history"
-	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
@@ -22,17 +21,12 @@ import (
 )
 
 // experiment takes what a long run has by itself out of the judgement, since no fault is needed for
-// that. It returns what else the control runs share with the run. A deploy has its own control.
+// that. It returns what else the control runs share with the run.
 func (r *trial) experiment() (shown origin.Controls) {
-	usual := r.Library.Usual(rows.InAnyOrder)
-	if r.run.Timetable != nil || usual == nil || r.entry.References.Mixture != nil {
+	if !r.hasControls() {
 		return shown
 	}
-	for i, d := range r.judgement.End {
-		if d.Tolerated == "" && r.isBestEffort(d) {
-			r.judgement.End[i].Tolerated = outcome.Uncompared
-		}
-	}
+	usual := r.Library.Usual(rows.InAnyOrder)
 	long := history.Timetable{history.Afterwards: r.lingering(usual)}
 	r.judgement.End = r.work.WithoutPeriodic(r.judgement.End, r.run.Try(history.Experiment{Timetable: long}))
 	for _, at := range r.idleMoments(usual) {
@@ -44,6 +38,11 @@ func (r *trial) experiment() (shown origin.Controls) {
 		shown.OfDelay, shown.IsAheadOfDelay = r.traceDelay(r.library.Usual(rows.InAnyOrder))
 	}
 	return shown
+}
+
+// hasControls does not hold for a control run itself, nor for a deploy, which has its own.
+func (r *trial) hasControls() bool {
+	return r.run.Timetable == nil && r.Library.Usual(rows.InAnyOrder) != nil && r.entry.References.Mixture == nil
 }
 
 // lingering returns for how long a control run goes on after its workload, to outlast this run. It

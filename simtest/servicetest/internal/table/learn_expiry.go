@@ -5,7 +5,6 @@ package table
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"time"
 
@@ -20,9 +19,7 @@ const longestRun = 25
 // program may fail to write from one that it must.
 const cacheTTL = time.Hour
 
-// dispensable matches the usual names of keys that a correct program may fail to write. Such a key
-// makes a pass partial, so the guess neither accuses nor passes anything.
-var dispensable = regexp.MustCompile(`(?i)cache|rate[-_:.]?limit|throttl|(^|[^a-z])(rate|rl|limit|limiter|lock|lease)s?($|[^a-z])`)
+const shortLived = "they may be caches, or end during a run"
 
 const expires = " (it expires)"
 
@@ -41,11 +38,11 @@ func (l *learner) learnExpiry(survey *probe) {
 	for source, outlives := range o.outlives {
 		remains := slices.ContainsFunc(survey.State.Records, func(r state.Record) bool { return r.Source == source && r.TTL > 0 })
 		switch {
-		case outlives && (dispensable.MatchString(source) || isFilledOnMiss(source, survey.Observation)):
+		case outlives && isFilledOnMiss(source, survey.Observation):
 			o.outlives[source] = false
-			o.name("their names or their use say that they may be caches, locks or rate limits", source+expires)
+			o.name("a read or a miss fills them, so they may be caches", source+expires)
 		case !outlives && remains:
-			o.name("they may be caches, or end during a run", source+expires)
+			o.name(shortLived, source+expires)
 		}
 	}
 	survey.filter(o.without)

@@ -3,6 +3,8 @@ package table
 // Which files belong to the state. The survey lists all that may, and shows which the steps change.
 
 import (
+	"strings"
+
 	"github.com/fencepost-sim/fencepost/internal/core/diskstate"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
@@ -18,7 +20,13 @@ func (l *learner) surveyWithFiles() (*probe, error) {
 	for _, listing := range slow.Between {
 		states = append(states, listing.Records)
 	}
-	l.files.Learn(states...)
+	var used []string
+	for _, c := range slow.Calls {
+		if c.OnFile != "" {
+			used = append(used, strings.Split(c.OnFile, " to ")...) // a rename has two paths
+		}
+	}
+	l.files.Learn(used, states...)
 	slow.filter(l.files.Filter)
 	l.learnExpiry(slow)
 	return slow, nil

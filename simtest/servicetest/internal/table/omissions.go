@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/player"
 )
 
 // omissions selects records. The zero value selects none.
@@ -71,18 +72,48 @@ func (l *learner) skipStored(reason string, names []string) {
 
 const unlisted = "they look like logs, belong to no step, or cannot be listed"
 
+// omits implements player.Options.Omits. A file that no reference has may be a dump, a dead letter
+// or a refund, so it is not compared either.
+func (r *trial) omits(record state.Record) bool {
+	return r.omitted.has(record) || r.isOddFile(record)
+}
+
+func (r *trial) isOddFile(record state.Record) bool {
+	if record.Kind != state.File || r.files.IsUsual(record.Source) {
+		return false
+	}
+	form := r.library.FormOf(r.entry.References)
+	isAlike := func(other state.Record) bool {
+		return other.Kind == state.File && form.SourceOf(other) == form.SourceOf(record)
+	}
+	return !r.library.HasRecord(isAlike) && !r.Library.HasRecord(isAlike)
+}
+
 // uncompared implements crashtable.Run.Uncompared, for data that the references may lack.
 func (r *trial) uncompared() map[string][]string {
-	var surplus []string
+	const (
+		ofFault   = "only a fault leaves them, and they may be logs or temporary files"
+		ofSurplus = "a surplus key that expires may be a spare session or a second voucher"
+	)
+	named := map[string][]string{ofFault: r.files.Uncompared(r.run.Storage)}
+	for _, record := range r.seen.Omitted {
+		// The references wait longer, so a key that they have seen expire is about to do so here.
+		_, isUsual := r.omitted.outlives[record.Source]
+		switch {
+		case r.isOddFile(record):
+			named[ofFault] = append(named[ofFault], record.Source)
+		case record.TTL > 0 && (!isUsual || record.TTL > (player.Patience+1)*r.run.Recovery):
+			named[shortLived] = append(named[shortLived], record.Source)
+		}
+	}
 	for _, v := range r.verdicts {
 		for _, d := range v.Tolerated() {
-			if d.Tolerated == outcome.Surplus {
-				surplus = append(surplus, outcome.SurplusOf(d.Source))
+			if reason := r.doubts[d.Line]; reason != "" {
+				named[reason] = append(named[reason], d.Names()...)
+			} else if d.Tolerated == outcome.Surplus {
+				named[ofSurplus] = append(named[ofSurplus], outcome.SurplusOf(d.Source))
 			}
 		}
 	}
-	return map[string][]string{
-		"a surplus key that expires may be a spare session or a second voucher": surplus,
-		"a fault leaves them, and they may be logs or temporary files":          r.files.Uncompared(r.run.Storage),
-	}
+	return named
 }
