@@ -49,6 +49,13 @@ func TestRealProcessesRecoverFromEveryCrashWindow(t *testing.T) {
 	}
 }
 
+func TestScenariosThatRealProcessesPlayOtherwiseHoldToo(t *testing.T) {
+	t.Parallel()
+	const variant = "at-most-once,unordered,1" // which reads no event between its claim and its handler
+	expectChaos(t, exitHolds, "handler starts: 0", "--scenario", "crash-before-handler", "--variant", variant)
+	expectChaos(t, exitHolds, "its success was fenced out", "--scenario", "heartbeat-stall", "--variant", variant)
+}
+
 func TestRandomFaultsInRealProcessesKillAMutant(t *testing.T) {
 	t.Parallel()
 	if long.Asked() {

@@ -94,6 +94,7 @@ var gateCommands = gate.Commands{
 	},
 	Table: func(line []string) (*chaos.Table, error) {
 		var o tableOptions
+		o.real.Known.IsOfGate = true
 		err := parse(o.command(), joinPairs(line))
 		if err == nil && o.real.MongoDB == "" {
 			err = errors.New("a table of the gate runs real processes; give it worker or mongodb")
@@ -102,6 +103,7 @@ var gateCommands = gate.Commands{
 	},
 	Chaos: func(line []string) (*chaos.Config, error) {
 		var o chaosOptions
+		o.Known.IsOfGate = true
 		return &o.Config, parse(o.command(), joinPairs(line))
 	},
 }

@@ -32,9 +32,11 @@ The runs are simulated, unless --mongodb or --worker asks for real processes.
 "simrun help chaos" has the values of --mongodb. Your service can be a worker of
 any queue on MongoDB. Each run must leave the documents, and make the calls by
 HTTP, gRPC and SMTP, of a run without faults. No call leaves the machine, and
-idle time is skipped, so a lease of minutes costs a second. Further rows stop a
-handler with SIGTERM, and let a job kill its worker each time. The result says
-whether convergence, fencing and one next attempt hold.`,
+idle time is skipped, so a lease of minutes costs a second.
+
+Real processes get further rows, which stop a handler with SIGTERM, let a job
+kill its worker each time, and fail a poll. The result says whether convergence,
+fencing and one next attempt hold.`,
 		Example: `  simrun table
   simrun table --report out
   simrun table --variant at-most-once,unordered,1

@@ -122,6 +122,13 @@ func TestNeitherAWorkersMemoryNorARecurringJobIsTakenForHarm(t *testing.T) {
 	wantNone(t, out, "FAIL")
 }
 
+func TestALossThatDoesNotComeAgainIsReported(t *testing.T) {
+	t.Parallel()
+	flags := []string{"-silent", "-write", "misses-once", "-marker", filepath.Join(t.TempDir(), "missed")}
+	out := wantJobsTable(t, exitViolated, flags, "--only", "crash-before-handler", "--parallel", "1")
+	wantParts(t, out, "FAIL  lost in ledger", "that was seen once, and not in a second run")
+}
+
 func TestADoubledLineFailsOnMongoDB(t *testing.T) {
 	t.Parallel()
 	uri := localmongo.ForTest(t, localmongo.Config{Members: 1}).URI()
@@ -188,6 +195,11 @@ func TestAGateAcceptsAKnownFailureAndNoOther(t *testing.T) {
 			wantParts(t, stderr, "crash-after-side-effect: ") // the progress
 			wantParts(t, out, c.want)
 			wantParts(t, readFile(t, filepath.Join(folder, "summary.md")), c.want)
+			if c.exit == exitViolated {
+				const advice = "accept: under known in the gate's file, add - 'doubled in ledger'"
+				wantParts(t, out, advice)
+				wantParts(t, readFile(t, filepath.Join(folder, "summary.md")), advice, "| table crash-after-side-effect |")
+			}
 			if junit := readFile(t, filepath.Join(folder, "junit.xml")); strings.Contains(junit, "a write is doubled") != (c.exit == exitViolated) {
 				t.Errorf("the wrong failures are in %s", junit)
 			}

@@ -48,15 +48,21 @@ func tableOf(t *testing.T, args ...string) (table reports.CrashTable) {
 	return table
 }
 
-func TestAWorkerWithoutCommentsGetsTheSimulationsTable(t *testing.T) {
+func TestRealWorkersGetTheSimulationsTable(t *testing.T) {
 	t.Parallel()
+	worker := func(flags ...string) []string {
+		return []string{"--worker", service(t, flags...), "--workers", "2", "--publish", "order.created={}"}
+	}
+	builtIn := func(variant string) []string { return []string{"--mongodb", "model", "--variant", variant} }
 	for i, c := range []struct {
 		variant string
 		flags   []string
 	}{
-		{"at-least-once,unordered,3", nil},
-		{"at-least-once,ordered,3", []string{"-ordered", "-stubborn"}},
-		{"at-most-once,unordered,3", []string{"-at-most-once"}},
+		{"at-least-once,unordered,3", worker()},
+		{"at-least-once,ordered,3", worker("-ordered", "-stubborn")},
+		{"at-most-once,unordered,3", worker("-at-most-once")},
+		{"at-most-once,ordered,3", builtIn("at-most-once,ordered,3")},
+		{"at-least-once,unordered,1", builtIn("at-least-once,unordered,1")},
 	} {
 		t.Run(c.variant, func(t *testing.T) {
 			if i > 0 {
@@ -64,7 +70,7 @@ func TestAWorkerWithoutCommentsGetsTheSimulationsTable(t *testing.T) {
 			}
 			t.Parallel()
 			want := tableOf(t, "--variant", c.variant)
-			got := tableOf(t, "--worker", service(t, c.flags...), "--workers", "2", "--publish", "order.created={}")
+			got := tableOf(t, c.flags...)
 			const furtherRows = 3
 			if len(got.Rows()) != len(want.Rows())+furtherRows {
 				t.Fatalf("want\n%s\ngot\n%s", &want, &got)
@@ -78,6 +84,12 @@ func TestAWorkerWithoutCommentsGetsTheSimulationsTable(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWorkersThatDeliverAtMostOnceOweNoNextAttempt(t *testing.T) {
+	t.Parallel()
+	out := wantTable(t, exitHolds, service(t, "-at-most-once"), "--only", "crash-before-handler")
+	wantParts(t, out, "One next attempt: none is due")
 }
 
 func TestAWorkerOfTheProtocolKeepsItsLongLease(t *testing.T) {

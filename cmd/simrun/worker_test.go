@@ -52,8 +52,8 @@ func (s uncommented) Watch(ctx context.Context, watch store.Watch) (store.Stream
 type testService struct {
 	mutant, body, send, flaw                      string
 	ordered, atMostOnce, stubborn, silent, abrupt bool
-	// write is how the handler writes to the ledger. See writeLine.
-	write string
+	// write is how the handler writes to the ledger. See writeLine, also for marker.
+	write, marker string
 	// jobs makes the service a worker of the queue in jobs_test.go, and publish its publisher.
 	jobs, publish bool
 	// charge is how the handler calls its provider, and provider is that URL. See chargeCard.
@@ -81,7 +81,8 @@ func runTestService(args []string) error {
 	flags.BoolVar(&s.stubborn, "stubborn", false, "ignore the handler's context")
 	flags.BoolVar(&s.silent, "silent", false, "do not post events")
 	flags.BoolVar(&s.abrupt, "abrupt", false, "exit at SIGTERM, without Close")
-	flags.StringVar(&s.write, "write", "", "insert, upsert, first-attempt, guarded or unsteady")
+	flags.StringVar(&s.write, "write", "", "insert, upsert, first-attempt, misses-once, guarded or unsteady")
+	flags.StringVar(&s.marker, "marker", "", "a path that does not exist yet")
 	flags.BoolVar(&s.jobs, "jobs", false, "work on a queue that does not follow the protocol")
 	flags.StringVar(&s.flaw, "flaw", "", "a bug of that queue, or a shape such as relay")
 	flags.BoolVar(&s.publish, "publish", false, "publish to that queue")
@@ -200,6 +201,11 @@ func (s testService) writeLine(ctx context.Context, db *mongo.Database, event st
 	switch s.write {
 	case "insert", "guarded":
 		_, err = ledger.InsertOne(ctx, line)
+	case "misses-once": // only the first retry of all processes, which creates the marker
+		if attempt > 1 && os.Mkdir(s.marker, 0o777) == nil {
+			return nil
+		}
+		fallthrough
 	case "upsert":
 		_, err = ledger.UpdateOne(ctx, bson.M{"_id": event}, bson.M{"$setOnInsert": line}, options.UpdateOne().SetUpsert(true))
 	case "unsteady": // too long for an ID, and never the same

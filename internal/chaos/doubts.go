@@ -20,7 +20,7 @@ func (t *Table) reportRepeatedJob(service *study.Study, result *TableReport) {
 	row.life = service.Queue()
 	row.judgeRow(trial, service.Repeated.Round, service.Repeated.Checks)
 	result.Reports = []*Report{row}
-	result.addRows("service", nil)
+	result.addRows(t.title(), nil)
 	rest := t.newReport()
 	rest.Result.Name = "the faults"
 	rest.isSummary = true

@@ -80,6 +80,8 @@ func (g *guarantee) verdict(all []*Report, isForeign bool) (line string, isCheck
 			why = strings.TrimPrefix(strings.TrimPrefix(all[i].Result.Skipped, notCheckedPrefix), inconclusivePrefix)
 		case isForeign && all[i].life.Attempts == 0 && g.keys[0] != check.Convergence:
 			why = "the number of handlers that start varies even without a fault"
+		case !hasPassed(all[i]) && all[i].isAtMostOnce && g.keys[0] == check.NextAttempt:
+			return g.title + ": none is due, since the workers deliver at most once", true
 		case !hasPassed(all[i]):
 			why = "its run leaves the answer open"
 		}

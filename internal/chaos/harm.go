@@ -13,7 +13,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
-	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -53,12 +52,11 @@ var harms = map[string]string{
 }
 
 // explain rewrites the violations of a service's round, and gives each the line that accepts it.
-func explain(result *reports.Result, round *player.Round, window string) {
+func explain(result *reports.Result, round *player.Round, window string, known *Known) {
 	if result.Failed == 0 {
 		return
 	}
 	outcomes := scenarios.Outcomes(round.Journal)
-	isStuck := slices.ContainsFunc(result.Checks, func(c reports.Check) bool { return c.Name == check.Convergence && check.IsViolated(c) })
 	for i := range result.Checks {
 		c := &result.Checks[i]
 		key, subject, ofData := check.SplitHarm(c)
@@ -91,14 +89,11 @@ func explain(result *reports.Result, round *player.Round, window string) {
 			if ofData {
 				v.Harm += ": " + subject
 			}
-			v.Fix = check.FixOf(key, subject, &round.Run, round.Foreign)
-			if (key == check.Lost || key == check.Undone) && isStuck { // the work is missing because no attempt follows
-				v.Fix = check.FixOf(check.Convergence, "", &round.Run, round.Foreign)
-			}
+			v.Fix = check.FixOf(c, result.Checks, &round.Run, round.Foreign)
 			if v.Fix != "" {
 				v.Story += "\nfix: " + v.Fix
 			}
-			v.Story = strings.TrimSpace(redact.Known(v.Story)+"\n"+acceptance(lineOf(c, window))) + "\n"
+			v.Story = strings.TrimSpace(redact.Known(v.Story)+"\n"+known.advice(lineOf(c, window))) + "\n"
 		}
 	}
 }
@@ -113,11 +108,6 @@ func addTimeline(result *reports.Result, round *player.Round) {
 		}
 	}
 }
-
-// AcceptWith begins the line of a failure's story that says how to accept it.
-const AcceptWith = "accept: --known "
-
-func acceptance(line string) string { return AcceptWith + shell.Quote(line) }
 
 // topicsOf returns the topic of a document that the violation names. Without one, it returns those
 // of the events that have had trouble, or else all of the round.

@@ -116,7 +116,7 @@ func TestTheFilesAgreeWithTheTerminal(t *testing.T) {
 	wantAll(t, page, "It holds, apart from its known failures")
 
 	failed := &Report{Result: reports.Result{Failed: 1, Checks: []reports.Check{check.New(check.Fencing, "a late write")}}}
-	explain(&failed.Result, &player.Round{Journal: &journal.Journal{}}, "")
+	explain(&failed.Result, &player.Round{Journal: &journal.Journal{}}, "", &Known{})
 	page, sarif := write(failed)
 	wantAll(t, page, "<p><b>Fix</b>: a fenced end")
 	wantAll(t, sarif, "Fix: a fenced end")

@@ -21,13 +21,19 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/check"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
 const atWindow = " at "
 
 // Known has the lines of the failures that do not fail a run. The zero value has none.
-type Known struct{ lines []*knownLine }
+type Known struct {
+	// IsOfGate says that the lines come from a gate's file, and not from flags.
+	IsOfGate bool
+
+	lines []*knownLine
+}
 
 type knownLine struct {
 	text, check string
@@ -49,6 +55,14 @@ func (k *Known) Add(line string) error {
 	pattern := regexp.MustCompile("^" + outcome.Glob(cmp.Or(window, "*")) + "$")
 	k.lines = append(k.lines, &knownLine{text: line, check: c, window: pattern})
 	return nil
+}
+
+// advice tells the user where to put a line.
+func (k *Known) advice(line string) string {
+	if k.IsOfGate {
+		return "accept: under known in the gate's file, add - " + shell.Quote(line)
+	}
+	return "accept: --known " + shell.Quote(line)
 }
 
 // accepting returns the first line that accepts a failed check in a window, or "".

@@ -40,6 +40,8 @@ type Report struct {
 	life  *queue.Description
 	// isAbsent says that the queue has no such window. isSummary says that the report is no row.
 	isAbsent, isSummary bool
+	// isAtMostOnce says that the job's subscription allows no retry.
+	isAtMostOnce bool
 
 	ofService   bool
 	sawHandlers bool     // of the service, in some round

@@ -1,6 +1,6 @@
 package chaos
 
-// Runs the table of a user's service: its rows, and then the faults at its commands.
+// Runs the table of any worker: its rows, and then the faults at its commands.
 
 import (
 	"context"
@@ -66,7 +66,7 @@ func (t *Table) runService(ctx context.Context, options player.Options, out io.W
 	}
 	fmt.Fprintln(out)
 	result.Reports = done
-	result.addRows("service", service.Collections)
+	result.addRows(t.title(), service.Collections)
 	if len(singles.runs) > 0 || !singles.Holds() {
 		result.Reports = append(result.Reports, singles.finish()...)
 	}
@@ -74,7 +74,7 @@ func (t *Table) runService(ctx context.Context, options player.Options, out io.W
 		result.Tables = append(result.Tables, singles.windows())
 	}
 	if len(result.Reports) == 0 {
-		return fmt.Errorf("--only %q: no row and no single fault of this service begins with it", t.Only)
+		return fmt.Errorf("--only %q: no row and no single fault begins with it", t.Only)
 	}
 	requireOneChecked(result.Reports...)
 	t.conclude(service, result)
@@ -114,7 +114,7 @@ func (t *Table) conclude(service *study.Study, result *TableReport) {
 	if why := service.Uncompared(); why != "" {
 		t.unchecked(result, "the data", "").inconclusive(why)
 	}
-	if err := seccomp.Available(); err != nil {
+	if err := seccomp.Available(); err != nil && !t.Service.IsBuiltIn() {
 		t.unchecked(result, "direct connections", notCheckedPrefix+"a call that ignores the proxy variables is neither stopped nor seen: "+err.Error())
 	}
 	result.provisos = t.provisos(service.Assumptions())

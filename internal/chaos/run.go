@@ -29,12 +29,12 @@ type Config struct {
 	Scenario *scenarios.Scenario // nil for random faults
 	Variant  scenarios.Variant
 	Plan     storm.Plan
-	Service  player.Service // without Workers, the built-in worker runs
-	StepDown bool           // see rig.Options
-	Database string         // empty for a temporary one
-	MongoDB  string         // see CheckMongoDB
-	Mutant   string         // enabled in the built-in worker
-	Save     string         // the directory for the records of failed rounds
+	Service  player.Service
+	StepDown bool   // see rig.Options
+	Database string // empty for a temporary one
+	MongoDB  string // see CheckMongoDB
+	Mutant   string // enabled in the built-in worker
+	Save     string // the directory for the records of failed rounds
 	Known    Known
 	Parallel int    // how many trials run at once; zero for the default
 	Again    string // the command that repeats the run; Run redacts it
@@ -46,7 +46,7 @@ type Config struct {
 // its commands "work" and "model" are the child processes. If the run skips idle time, each
 // bench starts a database instead.
 func (c *Config) open(ctx context.Context, skips bool) (options player.Options, db database, err error) {
-	if err := seccomp.Available(); err != nil && len(c.Service.Workers) > 0 && !c.Service.Unguarded {
+	if err := seccomp.Available(); err != nil && !c.Service.IsBuiltIn() && !c.Service.Unguarded {
 		return options, db, fmt.Errorf("your service was not started, since its direct connections cannot be stopped here: %w. "+
 			"A client that ignores the proxy variables, such as Stripe's SDK, would reach its real provider. "+
 			"Run simrun in a Linux container, or accept that risk with --unguarded", err)
@@ -60,7 +60,7 @@ func (c *Config) open(ctx context.Context, skips bool) (options player.Options, 
 	} else if db, err = openDatabase(ctx, c.MongoDB, simrun, nil); err != nil {
 		return options, db, err
 	}
-	if len(c.Service.Workers) > 0 {
+	if !c.Service.IsBuiltIn() {
 		redact.RememberEnvironment(os.Environ())
 		for _, command := range append([]string{c.Service.Publisher, c.Service.Load}, c.Service.Workers...) {
 			redact.RememberCommand(command)
@@ -70,6 +70,7 @@ func (c *Config) open(ctx context.Context, skips bool) (options player.Options, 
 	options = player.Options{
 		Options: rig.Options{URI: db.uri, Database: c.Database, StepDown: c.StepDown, Primary: db.primary},
 		Self:    []string{simrun, "work"},
+		Service: &c.Service,
 	}
 	if skips {
 		options.Server = serverOnClock(c.MongoDB, simrun)
@@ -77,16 +78,13 @@ func (c *Config) open(ctx context.Context, skips bool) (options player.Options, 
 	if c.Mutant != "" {
 		options.Self = append(options.Self, c.Mutant)
 	}
-	if len(c.Service.Workers) > 0 {
-		options.Service = &c.Service
-	}
 	return options, db, nil
 }
 
 func (c *Config) newReport() *Report {
 	return &Report{
 		Result:    reports.Result{Kind: "chaos", Name: c.name(), Checks: []reports.Check{}, Reproduce: c.Again},
-		ofService: len(c.Service.Workers) > 0,
+		ofService: !c.Service.IsBuiltIn(),
 		known:     &c.Known,
 	}
 }
@@ -166,7 +164,7 @@ func (c *Config) name() string {
 	switch {
 	case c.Scenario == nil:
 		return "drawn faults" // released in results.json
-	case len(c.Service.Workers) > 0:
+	case !c.Service.IsBuiltIn():
 		return c.Scenario.Name
 	}
 	return c.Scenario.Name + " " + c.Variant.String()
@@ -177,7 +175,7 @@ func (c *Config) introduce(out io.Writer, database string) {
 	case s == nil:
 		fmt.Fprintf(out, "%d workers and a publisher, real processes on %s, for %v. Random seed: %d.\n\n",
 			c.Plan.Workers, database, c.Plan.Duration, c.Plan.Seed)
-	case len(c.Service.Workers) > 0:
+	case !c.Service.IsBuiltIn():
 		fmt.Fprintf(out, "%s: %s\n%d processes of your service on %s\n\n",
 			s.Name, s.Title, c.Plan.Workers, database)
 	default:
@@ -198,7 +196,7 @@ func (c *Config) inject(ctx context.Context, options player.Options, out io.Writ
 		}
 		random.finish()
 		return nil
-	case options.Service != nil:
+	case !c.Service.IsBuiltIn():
 		return c.tryScenario(ctx, options, out, r)
 	}
 	result, err := storm.Scenario(ctx, options, c.Scenario, c.Variant)

@@ -31,6 +31,7 @@ func (r *Report) judgeRound(round *player.Round, window string, more ...reports.
 	}
 	r.stall = max(r.stall, round.Slow)
 	if !r.ofService {
+		r.sawHandlers = true
 		return r.judge(round.Journal, nil, checks...), nil
 	}
 	if r.unknown == nil {
@@ -56,7 +57,7 @@ func (r *Report) judgeRound(round *player.Round, window string, more ...reports.
 	if round.Trace.FirstRefusal() >= 0 {
 		result.Checks = slices.DeleteFunc(result.Checks, func(c reports.Check) bool { return slices.Contains(check.NeedSuccess, keyOf(&c)) })
 	}
-	explain(&result, round, window)
+	explain(&result, round, window, r.known)
 	accepted = r.acceptKnown(&result, window)
 	addTimeline(&result, round)
 	return result, accepted
@@ -100,7 +101,7 @@ func (r *Report) judgeRow(row rows.Trial, round *player.Round, checks []reports.
 	r.round = round
 	scenario, err := scenarios.Lookup(row.Name)
 	isScenario := err == nil && !round.Foreign
-	outcome, differences := compareWithScenario(scenario, round, isScenario)
+	outcome, differences := r.compareWithScenario(scenario, round, isScenario)
 	switch {
 	case isScenario && len(round.Faults) == 0:
 		r.skipRow(row, round)
@@ -150,8 +151,9 @@ func (r *Report) skipRow(row rows.Trial, round *player.Round) {
 }
 
 // compareWithScenario finds the event that the fault has hit: one that has ended as the scenario
-// expects, or else the one with the most attempts. The invariants judge the others.
-func compareWithScenario(s *scenarios.Scenario, round *player.Round, isScenario bool) (hit scenarios.Outcome, differences []string) {
+// expects, or else the one with the most attempts. The invariants judge the others. It also sets
+// isAtMostOnce.
+func (r *Report) compareWithScenario(s *scenarios.Scenario, round *player.Round, isScenario bool) (hit scenarios.Outcome, differences []string) {
 	if round.Foreign {
 		return hit, nil
 	}
@@ -168,6 +170,7 @@ func compareWithScenario(s *scenarios.Scenario, round *player.Round, isScenario 
 		if policy := state.SubscriptionOf(outcome.Group, outcome.Topic); policy != nil && (policy.AtMostOnce || policy.MaxRetries == 0) {
 			variant.Delivery = engine.AtMostOnce
 		}
+		r.isAtMostOnce = variant.AtMostOnce()
 		want := s.Expect(variant)
 		got := describe(outcome.Starts, outcome.Effects, outcome.Attempts, outcome.Status)
 		wanted := describe(want.Starts, want.Effects, want.Attempts, want.Status)

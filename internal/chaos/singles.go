@@ -275,7 +275,7 @@ func (r *Report) addRun(run singleRun, reproduce string, faultless map[string]bo
 	for _, c := range run.failed {
 		v := c.Violations[0]
 		if faultless[keyOf(&c)] {
-			v.Story = strings.Replace(v.Story, acceptance(lineOf(&c, run.window)), acceptance(keyOf(&c)), 1)
+			v.Story = strings.Replace(v.Story, r.known.advice(lineOf(&c, run.window)), r.known.advice(keyOf(&c)), 1)
 		}
 		v.What += "; " + run.name
 		v.Reproduce = reproduce

@@ -10,13 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/fencepost-sim/fencepost/internal/chaos/builtin"
 	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/internal/chaos/storm"
-	"github.com/fencepost-sim/fencepost/internal/chaos/study"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -77,6 +74,7 @@ func (t *TableReport) Files(prefix string) (results []reports.Result, pages []Pa
 // passed, so it counts as skipped.
 func (r *Report) rowResult() reports.Result {
 	result := r.Result
+	result.Kind = "table"
 	result.IsRow = true
 	result.IsExcused = r.isAbsent
 	result.IsAbsent = r.isAbsent
@@ -95,14 +93,12 @@ func (r *Report) rowResult() reports.Result {
 // Run writes progress, the tables and the verdict to out. After Ctrl-C, it reports the runs so far.
 func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	out = masked{out}
-	names := slices.DeleteFunc(slices.Clone(rows.Simulated), func(name string) bool { return !strings.HasPrefix(name, t.Only) })
-	if len(names) == 0 && len(t.Service.Workers) == 0 {
-		return nil, fmt.Errorf("--only %q: no row begins with it", t.Only)
-	}
 	progress := masked{cmp.Or(t.Progress, out)}
-	if len(t.Service.Workers) > 0 {
-		fmt.Fprintln(progress, "starting MongoDB and the workers")
+	if t.Service.IsBuiltIn() {
+		t.Plan.Workers = t.Variant.Replicas
+		t.Service.Events = []builtin.Event{{Topic: t.workload().Topics[0].Name, Data: "{}"}}
 	}
+	fmt.Fprintln(progress, "starting MongoDB and the workers")
 	whyRealTime := t.whyRealTime()
 	options, db, err := t.open(ctx, whyRealTime == "")
 	if err != nil {
@@ -111,20 +107,17 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	var warnings warnings
 	options.Warn = warnings.add
 	result := &TableReport{}
-	if options.Service == nil {
-		fmt.Fprintf(out, "%s, real processes on %s\n\n", t.Variant, db.description)
-		result.Reports, err = t.runBuiltIn(ctx, options, names)
-		if err == nil {
-			result.addRows("engine on real processes", nil)
-		}
+	if t.Service.IsBuiltIn() {
+		options.Workload = t.workload()
+		fmt.Fprintf(out, "%s, real processes on %s\n", t.Variant, db.description)
 	} else {
 		fmt.Fprintf(out, "%d processes of your service on %s\n", t.Plan.Workers, db.description)
 		if whyRealTime != "" {
 			fmt.Fprintf(progress, "idle time is not skipped: %s. Each run waits for up to three leases, "+
 				"and a lease of over a minute cannot be measured, so give the worker one of a few seconds\n", whyRealTime)
 		}
-		err = t.runService(ctx, options, progress, result)
 	}
+	err = t.runService(ctx, options, progress, result)
 	if err := db.close(); err != nil {
 		options.Warn("could not stop the database: " + err.Error())
 	}
@@ -141,10 +134,25 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	return result, result.print(out)
 }
 
+// workload returns that of the built-in worker. Its handler ignores a cancellation, so that a stale
+// one still tries to record its success.
+func (t *Table) workload() scenarios.Workload {
+	stubborn := scenarios.Workload{Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Stubborn: true}}}}
+	return storm.SpeedUp(stubborn.In(t.Variant))
+}
+
+// title names the workers.
+func (t *Table) title() string {
+	if t.Service.IsBuiltIn() {
+		return "engine on real processes"
+	}
+	return "service"
+}
+
 // whyRealTime says why the table cannot skip idle time, or returns "".
 func (t *Table) whyRealTime() string {
 	switch {
-	case len(t.Service.Workers) == 0:
+	case t.Service.IsBuiltIn():
 		return "the built-in worker has short leases"
 	case t.RealTime:
 		return "you gave --real-time"
@@ -200,39 +208,6 @@ func (t *Table) rowReport(name string) *Report {
 
 // only returns the command that repeats one trial.
 func (t *Table) only(name string) string { return t.Again + " --only " + shell.Quote(name) }
-
-// runBuiltIn runs the rows side by side, since they mostly wait for leases to expire.
-func (t *Table) runBuiltIn(ctx context.Context, options player.Options, names []string) ([]*Report, error) {
-	done := make([]*Report, len(names))
-	var parallel errgroup.Group
-	parallel.SetLimit(2)
-	for i, name := range names {
-		parallel.Go(func() (err error) {
-			for range study.Tries {
-				done[i], err = t.runScenario(ctx, options, name)
-				if err != nil || !done[i].isSpoiled() {
-					break
-				}
-			}
-			return err
-		})
-	}
-	return done, parallel.Wait()
-}
-
-func (t *Table) runScenario(ctx context.Context, options player.Options, name string) (*Report, error) {
-	scenario, err := scenarios.Lookup(name)
-	if err != nil {
-		return nil, err
-	}
-	report := t.rowReport(name)
-	result, err := storm.Scenario(ctx, options, scenario, t.Variant)
-	if err != nil {
-		return report, report.unlessInconclusive(ctx, err)
-	}
-	report.judgeScenario(result)
-	return report, nil
-}
 
 // isSpoiled reports whether a run was skipped, perhaps only because the machine stalled.
 func (r *Report) isSpoiled() bool {

@@ -52,6 +52,9 @@ type Report struct {
 // Goroutines is the kind of the report that carries the goroutine count.
 const Goroutines = "goroutines"
 
+// Declined is the status of the response to a side effect that is to fail.
+const Declined = http.StatusServiceUnavailable
+
 // Job configures a process.
 type Job struct {
 	Reports   string // URL for its reports
@@ -292,7 +295,11 @@ func (w *worker) report(rep Report) error {
 	if err != nil {
 		return fmt.Errorf("no answer: %w", err)
 	}
-	return response.Body.Close()
+	defer response.Body.Close()
+	if response.StatusCode == Declined {
+		return scenarios.ErrDeclined
+	}
+	return nil
 }
 
 func errorText(err error) string {

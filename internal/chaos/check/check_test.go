@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/reports"
 )
 
 // orderRun returns a run that leaves an order with some fields, after a number of charges.
@@ -75,6 +76,15 @@ func TestARecurringJobThatKeepsTheWorkersBusyBreaksNoGuarantee(t *testing.T) {
 		v := Judge(rows.Trial{}, run, jobLife, want, nil)
 		if slices.ContainsFunc(v.Checks, IsViolated) == isRecurring || slices.Contains(v.Recurring, collection) != isRecurring {
 			t.Errorf("writes to %s without end: got %+v", collection, v)
+		}
+	}
+}
+
+func TestAWriteThatAStuckJobLacksGetsTheFixOfConvergence(t *testing.T) {
+	lost := reports.Check{Name: Lost + inCollection + "ledger", Statement: DataStatement}
+	for want, convergence := range map[string]reports.Check{Convergence: New(Convergence, "no attempt follows"), Lost: {Name: Convergence}} {
+		if got := FixOf(&lost, []reports.Check{lost, convergence}, &history.Run{}, true); got != fixes[want] {
+			t.Errorf("want the fix of %q, got %q", want, got)
 		}
 	}
 }

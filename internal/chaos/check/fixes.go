@@ -3,11 +3,14 @@ package check
 // The usual fix of each finding about a service.
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/reports"
 )
 
 const fencedEnd = "a fenced end: let each claim store a new token, and put that token into the filter of every later write to the job"
@@ -26,10 +29,17 @@ var fixes = map[string]string{
 	AttemptLimit: "count an attempt in the claim, and check the limit there",
 }
 
-// FixOf takes the key of a check and its subject. It returns "" if no fix is known.
-func FixOf(key, subject string, run *history.Run, isForeign bool) string {
+// FixOf takes a failed check, and all checks of its run. It returns "" if no fix is known.
+func FixOf(failed *reports.Check, all []reports.Check, run *history.Run, isForeign bool) string {
+	key, subject, ofData := SplitHarm(failed)
+	if !ofData {
+		return fixes[cmp.Or(failed.ID, failed.Name)]
+	}
+	isStuck := slices.ContainsFunc(all, func(c reports.Check) bool { return c.Name == Convergence && IsViolated(c) })
 	cause := causeOfRepeat(run.Data, subject)
 	switch {
+	case (key == Lost || key == Undone) && isStuck: // the work is missing because no attempt follows
+		return fixes[Convergence]
 	case key == Doubled && run.Trace.FirstFault() < 0 && isForeign:
 		return fixes[NextAttempt]
 	case state.HostOf(subject) == "":

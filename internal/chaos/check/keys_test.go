@@ -55,8 +55,9 @@ func TestADoubledCallSaysWhyItWasNoRepeat(t *testing.T) {
 		plain := called(c.first)
 		run := &history.Run{Data: called(c.first, c.second)}
 		harms := referenceOf(jobLife, plain, plain, plain).compare(run.Data)
-		v := dataChecks(withCauses(harms, run.Data))[0].Violations[0]
-		v.Story += "fix: " + FixOf(Doubled, harms[0].subject, run, false)
+		checks := dataChecks(withCauses(harms, run.Data))
+		v := checks[0].Violations[0]
+		v.Story += "fix: " + FixOf(&checks[0], checks, run, false)
 		wantAll(t, v.What+v.Story, c.want...)
 		if strings.Contains(v.What+v.Story, "-secret") {
 			t.Errorf("a secret is shown: %+v", v)

@@ -49,7 +49,7 @@ func (p *Process) Command(x *rig.Exchange) (isLost bool) {
 // service's, and not its queue's.
 func (p *Process) noteWrite(c *mongocmd.Command, source string) (isOwn bool) {
 	r := p.run
-	if enginejournal.IsStep(string(c.Point)) || r.options.Service == nil {
+	if enginejournal.IsStep(string(c.Point)) || r.options.Service.IsBuiltIn() {
 		return false
 	}
 	if !c.IsData() {

@@ -83,10 +83,18 @@ func (p *Process) handle(ctx context.Context, event PostedEvent) error {
 		}
 		return data
 	}
-	do := r.director.Script(event)
 	if !p.report(task, journal.HandlerStarted, protocol.HandlerStart, attempt(nil)) {
 		return enginejournal.ErrHungUp
 	}
+	problem := p.performEffect(ctx, task, event, &journal.Effect{Name: "charge", Key: event.ID, Number: event.Attempt})
+	p.report(task, journal.HandlerEnded, protocol.HandlerEnd, attempt(problem))
+	return problem
+}
+
+// performEffect records a handler's side effect, and holds or fails it as the director says.
+func (p *Process) performEffect(ctx context.Context, task string, event PostedEvent, effect *journal.Effect) error {
+	r := p.run
+	do := r.director.Script(event)
 	step := &history.Step{Kind: history.Call, Name: history.HandlerCall, Writes: true}
 	outcome := r.director.Around(ctx, &Op{Process: p, Step: step}, func() Outcome {
 		step.Changes = !do.Fails
@@ -95,7 +103,7 @@ func (p *Process) handle(ctx context.Context, event PostedEvent) error {
 		case do.Fails:
 			r.Clock.Sleep(ctx, do.Hold)
 			return Refused
-		case !p.report(task, journal.EffectPerformed, protocol.Effect, &journal.Effect{Name: "charge", Key: event.ID, Number: event.Attempt}):
+		case !p.report(task, journal.EffectPerformed, protocol.Effect, effect):
 			return Lost
 		case do.UntilLost:
 			r.AwaitLostAttempt(ctx)
@@ -104,15 +112,13 @@ func (p *Process) handle(ctx context.Context, event PostedEvent) error {
 		}
 		return Answered
 	})
-	var problem error
 	switch {
 	case ctx.Err() != nil:
-		problem = enginejournal.ErrHungUp
+		return enginejournal.ErrHungUp
 	case outcome == Refused:
-		problem = scenarios.ErrDeclined
+		return scenarios.ErrDeclined
 	case outcome == Lost:
-		problem = errEffectLost
+		return errEffectLost
 	}
-	p.report(task, journal.HandlerEnded, protocol.HandlerEnd, attempt(problem))
-	return problem
+	return nil
 }

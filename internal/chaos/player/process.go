@@ -32,10 +32,8 @@ type Process struct {
 func (r *Run) Observe(started *rig.Process) rig.Observer {
 	p := &Process{Process: started, run: r, actor: &enginejournal.Actor{
 		Index: started.Index, Number: started.Number, Version: strings.Join(started.Cmd.Args, " "), IsOpaque: started.IsGuarded,
+		Concurrency: r.options.Service.Concurrency,
 	}}
-	if s := r.options.Service; s != nil {
-		p.actor.Concurrency = s.Concurrency
-	}
 	r.Journal.Emit(journal.ProcessStarted, p.Index, &journal.Life{Number: p.Number})
 	if !p.IsPublisher() {
 		p.Remark("starts")
@@ -177,8 +175,7 @@ func (r *Run) Routine() queue.Routine {
 	for _, p := range running {
 		traffic = append(traffic, &p.Traffic)
 	}
-	s := r.options.Service
-	return queue.RoutineOf(traffic, r.Now(), s != nil && s.Publisher != "")
+	return queue.RoutineOf(traffic, r.Now(), r.options.Service.Publisher != "")
 }
 
 // noticeForeignPolls makes the workers foreign if they are idle, and have sent no command of the

@@ -4,20 +4,25 @@ package player
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/chaos/builtin"
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 // reportKinds lists the events that a process can report, each with its injection point, if any.
+// A side effect is not among them, since the director decides its result.
 var reportKinds = []struct {
 	kind  journal.Kind
 	point string
@@ -26,7 +31,6 @@ var reportKinds = []struct {
 	{journal.HandlerStarted, protocol.HandlerStart, func() journal.Data { return &journal.Attempt{} }},
 	{journal.HandlerEnded, protocol.HandlerEnd, func() journal.Data { return &journal.Attempt{} }},
 	{journal.HandlerCancelled, "", func() journal.Data { return &journal.Attempt{} }},
-	{journal.EffectPerformed, protocol.Effect, func() journal.Data { return &journal.Effect{} }},
 	{journal.Answered, "", func() journal.Data { return &journal.Reply{} }},
 	{journal.ErrorReported, "", func() journal.Data { return &journal.Problem{} }},
 	{journal.EngineOpened, "", func() journal.Data { return &journal.Engine{} }},
@@ -50,6 +54,10 @@ func (p *Process) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		http.Error(w, fmt.Sprintf("not a report: %v", err), http.StatusBadRequest)
 		return
 	}
+	if report.Kind == journal.EffectPerformed.String() {
+		p.serveEffect(w, request, report)
+		return
+	}
 	if !p.handleReport(report) {
 		panic(http.ErrAbortHandler) // hangs up
 	}
@@ -57,6 +65,22 @@ func (p *Process) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		p.throttle()
 	}
 	w.WriteHeader(http.StatusNoContent)
+}
+
+// serveEffect treats the side effect of a built-in handler as that of one which posts its event.
+func (p *Process) serveEffect(w http.ResponseWriter, request *http.Request, report builtin.Report) {
+	var effect journal.Effect
+	if err := json.Unmarshal(report.Data, &effect); err != nil {
+		http.Error(w, fmt.Sprintf("not an effect: %v", err), http.StatusBadRequest)
+		return
+	}
+	defer p.run.Disturb()() // a round must not end during a handler
+	switch err := p.performEffect(request.Context(), report.Task, PostedEvent{ID: effect.Key, Attempt: effect.Number}, &effect); {
+	case errors.Is(err, scenarios.ErrDeclined):
+		w.WriteHeader(builtin.Declined)
+	case err != nil:
+		panic(http.ErrAbortHandler) // hangs up
+	}
 }
 
 // throttle blocks a publisher until the workers catch up, which adapts the load to the machine.
@@ -95,8 +119,13 @@ func (p *Process) report(taskName string, kind journal.Kind, point string, data 
 		p.noteVisit(history.Visit{Point: point, IsEffective: true})
 		return true
 	})
-	if kind == journal.HandlerStarted {
-		recordOnce() // the handler has started, whatever fault fires now
+	// A handler has started, whatever fault fires now. Only the built-in worker reports early enough
+	// for a crash to prevent that.
+	preventsStart := func(f faults.Fault) bool {
+		return f.Kind == faults.Crash && f.Position == faults.Before && f.Point == point
+	}
+	if kind == journal.HandlerStarted && !(r.options.Service.IsBuiltIn() && slices.ContainsFunc(r.Faults.Remaining(), preventsStart)) {
+		recordOnce()
 	}
 	if p.withFaults(point, task, recordOnce, func() {}) == Answered {
 		return true

@@ -69,7 +69,7 @@ func (r *Run) AwaitSettled(timeout time.Duration, isPublished func() bool) (sett
 		return isPublished() && !slices.ContainsFunc(running, func(p *Process) bool { return !p.IsReady() })
 	}
 	return r.Settle(timeout, rig.Backlog{
-		Size: r.Journal.Unsettled, IsComplete: isComplete, CatchUp: r.catchUp, MayBeSlow: r.options.Service != nil,
+		Size: r.Journal.Unsettled, IsComplete: isComplete, CatchUp: r.catchUp, MayBeSlow: !r.options.Service.IsBuiltIn(),
 	})
 }
 
@@ -121,15 +121,15 @@ func (r *Run) EndRound(settled, isLast bool) (*Round, error) {
 	round.Age = r.Now()
 	round.Faults = finished.Faults
 	round.Unknown = finished.Unknown
-	if r.options.Service != nil {
-		round.Data.Unlisted = r.WrittenSources()
-	}
+	round.Data.Unlisted = r.WrittenSources()
 	var names []string
 	for _, program := range r.Programs {
 		names = append(names, program.Name)
 	}
 	start := journal.Start{Clock: r.Began.Add(r.Skew).UnixMilli(), Slack: r.Lease() / 10}
-	round.Journal, round.HandlersVisible = r.Journal.Journal(finished, names, start, r.options.Service != nil && !round.Foreign)
+	isBuiltIn := r.options.Service.IsBuiltIn()
+	round.Journal, round.HandlersVisible = r.Journal.Journal(finished, names, start, !isBuiltIn && !round.Foreign)
+	round.HandlersVisible = round.HandlersVisible || isBuiltIn
 	return round, nil
 }
 

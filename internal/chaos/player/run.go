@@ -37,9 +37,9 @@ import (
 type Options struct {
 	rig.Options
 	// Self is the command that starts a built-in worker: a program that calls builtin.Work.
-	Self []string
-	// Service, if set, runs instead of the built-in worker. Otherwise that runs the Workload.
-	Service  *Service
+	Self    []string
+	Service *Service
+	// Workload is that of the built-in worker.
 	Workload scenarios.Workload
 	// Names, if set, is shared with the other runs of the service.
 	Names *mongocmd.Names
@@ -106,7 +106,7 @@ type Run struct {
 // Start prepares a number of workers and a publisher, none of which runs yet. The run must be
 // closed.
 func Start(ctx context.Context, options Options, workers int, director Director) (*Run, error) {
-	if s := options.Service; s != nil {
+	if s := options.Service; !s.IsBuiltIn() || options.HasTrials {
 		options.Network = &rig.Network{
 			Routes: &s.Routes, Settings: slices.Concat(s.Workers, []string{s.Publisher, s.Load}, os.Environ()),
 			URIVariable: cmp.Or(s.URIVariable, rig.URIVariable), Unguarded: s.Unguarded, RecordsLoopback: options.HasTrials,

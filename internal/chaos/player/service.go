@@ -21,7 +21,7 @@ import (
 // restarted if it exits.
 type Service struct {
 	// Workers are shell commands. Several are assigned round-robin, like the versions in a rolling
-	// upgrade.
+	// upgrade. Without any, the built-in worker runs.
 	Workers []string
 	// Replace starts all workers with the first command, and then upgrades them one by one to each
 	// later command.
@@ -48,6 +48,9 @@ type Service struct {
 	Unguarded bool
 }
 
+// IsBuiltIn reports whether the workers are simrun's own, which report what their engine does.
+func (s *Service) IsBuiltIn() bool { return len(s.Workers) == 0 }
+
 // EventsVariable is the environment variable that tells a Publisher how many events to publish to
 // each topic.
 const EventsVariable = "FENCEPOST_EVENTS"
@@ -56,13 +59,13 @@ func (r *Run) addPrograms(workers int) {
 	s := r.options.Service
 	for i := range workers {
 		name := fmt.Sprintf("worker-%d", i+1)
-		if s == nil {
+		if s.IsBuiltIn() {
 			r.Add(name, r.builtInCommand)
 		} else {
 			r.Add(name, func(p *rig.Process) *exec.Cmd { return r.shellCommand(p, r.version(i)) }).IsGuarded = true
 		}
 	}
-	if s == nil || len(s.Events) > 0 {
+	if s.IsBuiltIn() || len(s.Events) > 0 {
 		r.Add(history.Publisher, r.builtInCommand).RunsOnce = r.options.HasTrials
 		return
 	}
@@ -110,7 +113,7 @@ func (r *Run) builtInCommand(p *rig.Process) *exec.Cmd {
 		Reports: p.ReportURL(), Publisher: p.IsPublisher(), Workload: r.options.Workload,
 		Told: r.Journal.Published(r.options.Workload.Topics),
 	}
-	if r.options.Service != nil {
+	if len(r.options.Service.Events) > 0 {
 		job.Events = r.options.Service.Events
 		job.Times = r.director.Jobs()
 		if prefixes := r.Journal.Prefixes(); len(prefixes) == 1 {

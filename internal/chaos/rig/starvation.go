@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// starvationWindow is how often the threads of the workers are sampled.
+// starvationWindow is how often the threads of the workers are sampled, at most. That is costly,
+// and a short wait endangers only a short lease.
 const starvationWindow = 200 * time.Millisecond
 
 // cpuWaits has the time that each thread has waited for a CPU so far, by its folder in /proc.
@@ -55,7 +56,7 @@ func (r *Rig) watchStarvation() {
 	var streak time.Duration // of consecutive windows
 	for r.Context.Err() == nil {
 		began := time.Now()
-		Sleep(r.Context, starvationWindow)
+		Sleep(r.Context, max(starvationWindow, r.driver.Lease()/20))
 		waits := cpuWaits{}
 		for _, g := range r.Programs {
 			if p := g.Running(); p != nil && !g.IsPublisher() && p.Observer.IsReady() {

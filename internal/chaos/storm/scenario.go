@@ -29,7 +29,7 @@ func Scenario(ctx context.Context, options player.Options, scenario *scenarios.S
 		return nil, err
 	}
 	plan := scenario.Plan(variant, faults.Listed)
-	workload := speedUp(scenario.Workload.In(variant))
+	workload := SpeedUp(scenario.Workload.In(variant))
 	for i := range plan.Faults {
 		plan.Faults[i].Span = (plan.Faults[i].Span / Faster).Round(time.Millisecond)
 		// MongoDB reports a write conflict only in a transaction, and the built-in worker has none.
@@ -39,7 +39,7 @@ func Scenario(ctx context.Context, options player.Options, scenario *scenarios.S
 		}
 	}
 	options.Workload = workload
-	r, err := player.Start(ctx, options, workload.Replicas, &director{})
+	r, err := player.Start(ctx, options, workload.Replicas, &director{isBuiltIn: true})
 	if err != nil {
 		return nil, err
 	}
@@ -48,9 +48,11 @@ func Scenario(ctx context.Context, options player.Options, scenario *scenarios.S
 	if err != nil {
 		return nil, err
 	}
+	// A worker's timeouts do not shrink with its lease, so fewer heartbeats fit into that.
+	isFurtherStall := func(f faults.Fault) bool { return f.Kind == faults.Stall && f.Occurrence > 1 }
 	return &Result{Settled: round.Settled, Slow: round.Slow, Run: &scenarios.Run{
 		Scenario: scenario, Variant: variant, Workload: workload, Plan: plan, Journal: round.Journal,
-		Unstruck: slices.Concat(r.Faults.Remaining(), r.Drops.Remaining()),
+		Unstruck: slices.Concat(slices.DeleteFunc(r.Faults.Remaining(), isFurtherStall), r.Drops.Remaining()),
 	}}, nil
 }
 
@@ -130,8 +132,8 @@ func whyUnsupported(s *scenarios.Scenario, variant scenarios.Variant) (problem s
 	return ""
 }
 
-// speedUp divides the workload's durations by Faster, after applying the engine's defaults.
-func speedUp(w scenarios.Workload) scenarios.Workload {
+// SpeedUp divides the workload's durations by Faster, after applying the engine's defaults.
+func SpeedUp(w scenarios.Workload) scenarios.Workload {
 	defaults := func(d *time.Duration, otherwise time.Duration) {
 		if *d == 0 {
 			*d = otherwise

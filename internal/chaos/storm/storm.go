@@ -63,8 +63,9 @@ func randomRunWorkload() scenarios.Workload {
 // director leaves the commands and calls to the planned faults, and varies the handlers that post
 // their events.
 type director struct {
-	run   *player.Run
-	posts atomic.Int64
+	run       *player.Run
+	isBuiltIn bool // its workload varies its handlers
+	posts     atomic.Int64
 }
 
 var protocolQueue = queue.Protocol()
@@ -80,6 +81,9 @@ func (*director) Around(_ context.Context, _ *player.Op, perform func() player.O
 
 // Script spares a service that has a backlog: an ordered topic would otherwise never catch up.
 func (d *director) Script(event player.PostedEvent) rows.Script {
+	if d.isBuiltIn {
+		return rows.Script{}
+	}
 	n, backlog := d.posts.Add(1), d.run.Journal.Unsettled()
 	switch {
 	case event.Attempt > 1 || backlog > 100:
@@ -95,10 +99,10 @@ func (d *director) Script(event player.PostedEvent) rows.Script {
 // Run injects random faults into running processes and passes each round to judge. An error from
 // judge ends the run.
 func Run(ctx context.Context, options player.Options, plan Plan, judge func(*Round) error) (err error) {
-	if options.Service == nil {
+	if options.Service.IsBuiltIn() {
 		options.Workload = randomRunWorkload()
 	}
-	d := &director{}
+	d := &director{isBuiltIn: options.Service.IsBuiltIn()}
 	r, err := player.Start(ctx, options, plan.Workers, d)
 	if err != nil {
 		return err
@@ -106,7 +110,7 @@ func Run(ctx context.Context, options player.Options, plan Plan, judge func(*Rou
 	defer func() { err = errors.Join(err, r.Close()) }()
 	d.run = r
 	var spared *rig.Program
-	if plan.Workers > 2 && options.Service == nil { // one worker of a service may do all the work
+	if plan.Workers > 2 && options.Service.IsBuiltIn() { // one worker of a service may do all the work
 		spared = r.Workers()[0]
 		r.Faults.Spare(spared)
 	}
@@ -117,7 +121,7 @@ func Run(ctx context.Context, options player.Options, plan Plan, judge func(*Rou
 	if err := r.AwaitLoad(); err != nil {
 		return err
 	}
-	if s := options.Service; s != nil && s.Replace {
+	if s := options.Service; s.Replace {
 		r.Go(func() { upgrade(r, len(s.Workers), plan.Duration) })
 	}
 	// The drops have a generator of their own, so that a seed keeps its other faults.

@@ -44,7 +44,7 @@ func TestRandomFaultsAreSeededValidAndCoverAllKinds(t *testing.T) {
 }
 
 func TestSpeedUpScalesTimesAndEngineDefaults(t *testing.T) {
-	w := speedUp(scenarios.Workload{
+	w := SpeedUp(scenarios.Workload{
 		Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 45 * time.Second}}},
 	}.In(scenarios.DefaultVariant))
 	if w.LockTimeout != 2*time.Second || w.PollInterval != 200*time.Millisecond || w.Topics[0].Do.Time != 3*time.Second {

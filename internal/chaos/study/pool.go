@@ -28,7 +28,7 @@ func (c *Options) benches() int {
 		return 1
 	case c.Parallel > 0:
 		return c.Parallel
-	case c.Workers == 1:
+	case c.Workers == 1 && !c.Service.IsBuiltIn():
 		return 1
 	}
 	return min(benchesPerCore*runtime.GOMAXPROCS(0), maxBenches)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
@@ -112,4 +113,15 @@ func TestRaceShowsAWriteThatItsRivalHasLeftWithoutEffect(t *testing.T) {
 		"if b comes between two calls of a", "get vote: by a", "get vote: by b", "del vote: by b", "del vote: by a")
 	wantWindow(t, windowOf(1, "1 get post", "1 get vote", "2 get vote", "1 del vote", "2 del vote"),
 		"if a comes between two calls of b", "get vote: by a", "get vote: by b", "del vote: by a", "del vote: by b")
+}
+
+func TestACommandOfTheEngineIsNamedByItsStep(t *testing.T) {
+	var trace Trace
+	trace.read(&journal.Journal{Processes: []string{"worker"}, Events: []journal.Event{
+		{Process: 1, Task: 1, Data: &journal.Command{Point: "attempt.succeed", Name: "update", Collection: "history"}},
+		{Process: 1, Task: 2, Data: &journal.Command{Point: "driver.update", Name: "update", Collection: "orders"}},
+	}})
+	if engine, own := trace.steps[0].text, trace.steps[1].text; !strings.HasSuffix(engine, " (attempt.succeed)") || strings.Contains(own, "(") {
+		t.Errorf("got %q for the engine's command, and %q for the program's", engine, own)
+	}
 }

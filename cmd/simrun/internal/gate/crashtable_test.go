@@ -9,8 +9,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/testjson"
-	"github.com/fencepost-sim/fencepost/internal/chaos"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -63,14 +63,30 @@ func TestLogOfAFailureLeavesOutTheCells(t *testing.T) {
 	}
 }
 
-func TestAWorkersTableIsShownInTheTermsOfAGate(t *testing.T) {
-	failure := reports.Violation{What: "it is", Story: chaos.AcceptWith + "'doubled in ledger'\n"}
+func TestTheTerminalAndTheSummaryCountAWorkersRowsAlike(t *testing.T) {
+	failure := reports.Violation{What: "it is", Story: "fix: an upsert\n"}
+	table := reports.CrashTable{Cells: []crashtable.Cell{{Window: "first-row", Fault: "ledger", Text: "DOUBLED"}}}
+	rows := []reports.Result{
+		{
+			Name: "first-row", Note: "Fencing: holds", CrashTables: []reports.TestTable{{Test: "the service", Table: table}},
+			Checks: []reports.Check{{Name: "doubled in ledger", Violations: []reports.Violation{failure}}},
+		},
+		{Name: "passed"}, {Name: "unreached", Skipped: "not checked"}, {Name: "absent", Skipped: "no such window", IsAbsent: true},
+	}
+	for i := range rows {
+		rows[i].IsRow = true
+	}
 	var out strings.Builder
-	describeStage(&out, "table", []reports.Result{{
-		Kind: "chaos", Name: "first-row", Note: "Fencing: holds", CrashTables: []reports.TestTable{{Test: "the service"}},
-		Checks: []reports.Check{{Name: "doubled in ledger", Violations: []reports.Violation{failure}}},
-	}}, 0)
-	for _, want := range []string{"note  Fencing: holds", "table the service: ", "under known in the gate's file, add - 'doubled in ledger'"} {
+	describeStage(&out, "table", rows, 0)
+	folder := t.TempDir()
+	if err := reports.WriteFiles(folder, rows); err != nil {
+		t.Fatal(err)
+	}
+	summary, _ := os.ReadFile(filepath.Join(folder, "summary.md"))
+	out.Write(summary)
+	for _, want := range []string{
+		"note  Fencing: holds", "table the service: ", "        fix: an upsert", "1 of 3 passed, 1 SKIPPED, 1 FAILED", "1 of 3 violated, 1 skipped",
+	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("want %q in:\n%s", want, &out)
 		}

@@ -127,7 +127,7 @@ func describeStage(out io.Writer, name string, results []reports.Result, took ti
 			fmt.Fprintf(out, "  SKIP  %s: %s\n", result.Name, result.Skipped)
 		}
 		about := result.Name + ": "
-		if result.Kind == "chaos" && len(result.CrashTables) > 0 { // the first row carries what holds for all
+		if result.IsRow && len(result.CrashTables) > 0 { // the first row carries what holds for all
 			about = ""
 		}
 		if result.Note != "" {
@@ -144,11 +144,8 @@ func describeStage(out io.Writer, name string, results []reports.Result, took ti
 			}
 			for _, violation := range shown {
 				fmt.Fprintf(out, "  FAIL  %s: %s: %s\n", result.Name, check.Label(), violation.What)
-				if result.Kind == "chaos" { // the values that differ, and the line that accepts the failure
+				if result.IsRow || result.Kind == "chaos" { // the values that differ, and the line that accepts the failure
 					for line := range strings.Lines(violation.Story) {
-						if known, accepts := strings.CutPrefix(line, chaos.AcceptWith); accepts { // a gate has no such flag
-							line = "accept: under known in the gate's file, add - " + known
-						}
 						fmt.Fprint(out, "        ", line)
 					}
 				}
@@ -168,7 +165,7 @@ func count(tests bool, results []reports.Result) string {
 		switch {
 		case strings.HasSuffix(results[i].Name, outdatedPlan):
 			outdated++
-		case strings.HasSuffix(results[i].Name, goneFinding), results[i].OnlyNote:
+		case strings.HasSuffix(results[i].Name, goneFinding), results[i].OnlyNote, results[i].IsAbsent:
 		case results[i].Skipped != "" && !results[i].Fails():
 			skipped++
 			all++
