@@ -275,7 +275,7 @@ func TestAGateShowsEachRowAndNoSecret(t *testing.T) {
 				wantParts(t, junit, `<skipped message="known failure: `+known)
 			} else {
 				wantParts(t, junit, "| charging with xxxxx", "POST pay.example/charges: 200", "update jobs (status)")
-				wantInOrder(t, readFile(t, filepath.Join(folder, "index.html")), "fix: an idempotency key", "accept: --known")
+				wantInOrder(t, readFile(t, filepath.Join(folder, "index.html")), "fix: an idempotency key", "accept: under known")
 			}
 			wantParts(t, readFile(t, filepath.Join(folder, "index.html")), `">crash-after-side-effect</a></th>`)
 			files, _ := filepath.Glob(filepath.Join(folder, "*.*"))
