@@ -3,6 +3,7 @@ package judge
 // What the runs without faults have left, with which all others are compared.
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/history"
@@ -121,28 +122,29 @@ func (l *Library) Ignoring(ignored *outcome.Ignored, form *outcome.Form) *Librar
 		}
 	}
 	isLearned := slices.Concat(l.lessons...)
-	for _, orders := range l.references {
-		for _, r := range orders {
-			switch {
-			case slices.Contains(isLearned, r):
-			case r.Form == l.Form:
-				other.AddKnown(new(*r))
-			default:
-				other.Add(r)
-			}
+	for _, r := range l.all() {
+		switch {
+		case slices.Contains(isLearned, r):
+		case r.Form == l.Form:
+			other.AddKnown(new(*r))
+		default:
+			other.Add(r)
 		}
 	}
 	return other
 }
 
+// all returns the references of all scenes. Those of one scene keep their order.
+func (l *Library) all() []*Reference {
+	return slices.Concat(slices.Collect(maps.Values(l.references))...)
+}
+
 // Knows reports whether the form has been learned from each record of a plain run.
 func (l *Library) Knows(listing outcome.Listing) bool {
 	var ends []*outcome.Snapshot
-	for _, orders := range l.references {
-		for _, r := range orders {
-			if r.Form == l.Form {
-				ends = append(ends, r.Ends...)
-			}
+	for _, r := range l.all() {
+		if r.Form == l.Form {
+			ends = append(ends, r.Ends...)
 		}
 	}
 	return l.Form.Apply(listing).IsAmong(ends)
@@ -188,22 +190,12 @@ func (l *Library) Usual(id scene.ID) *Reference {
 
 // HasPartialError reports whether some reference has got an error together with data.
 func (l *Library) HasPartialError(id string) bool {
-	for _, orders := range l.references {
-		if slices.ContainsFunc(orders, func(r *Reference) bool { return slices.Contains(r.Plain.PartialErrors, id) }) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.all(), func(r *Reference) bool { return slices.Contains(r.Plain.PartialErrors, id) })
 }
 
 // HasRecord reports whether some reference ends with a record that matches.
 func (l *Library) HasRecord(matches func(state.Record) bool) bool {
-	for _, orders := range l.references {
-		if slices.ContainsFunc(orders, func(r *Reference) bool { return slices.ContainsFunc(r.Plain.State.Records, matches) }) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.all(), func(r *Reference) bool { return slices.ContainsFunc(r.Plain.State.Records, matches) })
 }
 
 // FormOf returns the form in which a scene is compared.

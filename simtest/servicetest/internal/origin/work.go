@@ -108,7 +108,7 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 			write.IsTimed = write.InBackground && o.SleepsAfter(i+1) && !slices.ContainsFunc(step.Background, isThis)
 		})
 		task.defiesTransaction = slices.ContainsFunc(step.Handling, func(c observed.Call) bool { return c.Has(operation.StandsAlone) })
-		task.refine(writerOf)
+		task.refine()
 		after = before
 		end = step.Released().Event
 	}
@@ -168,7 +168,7 @@ func writeOf(c observed.Call, ignored *outcome.Ignored) Write {
 
 // refine adds the writes that only the state shows, and drops those that lead nowhere: the pages of
 // a file, and a key of Redis that is neither compared nor handed on, such as that of a cache.
-func (t *Task) refine(writerOf func(source string, calls []Write, guess int) int) {
+func (t *Task) refine() {
 	calls := t.Writes
 	t.Writes = nil
 	var unexplained []string
@@ -212,18 +212,12 @@ func (t *Task) refine(writerOf func(source string, calls []Write, guess int) int
 
 // writerOf returns the index of the last operation on the file that a source is, or else a guess.
 func writerOf(source string, calls []Write, guess int) int {
-	if name, isFile := strings.CutPrefix(source, state.FilePrefix); isFile {
-		// A call of a function has only the base name.
-		guess = writerByWholeName(state.FilePrefix+path.Base(name), calls, guess)
-	}
-	return writerByWholeName(source, calls, guess)
-}
-
-func writerByWholeName(source string, calls []Write, guess int) int {
-	name, isFile := strings.CutPrefix(source, state.FilePrefix)
-	for i, w := range slices.Backward(calls) {
-		if isFile && strings.HasSuffix(state.General(w.onFile), name) {
-			return i
+	whole, isFile := strings.CutPrefix(source, state.FilePrefix)
+	for _, name := range []string{whole, path.Base(whole)} { // a call of a function has only the base name
+		for i, w := range slices.Backward(calls) {
+			if isFile && strings.HasSuffix(state.General(w.onFile), name) {
+				return i
+			}
 		}
 	}
 	return guess
