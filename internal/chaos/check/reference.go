@@ -203,16 +203,16 @@ func (r *Reference) harmOfRecord(d outcome.Difference) harm {
 }
 
 // harmOfField sorts a field that differs. A queue notes errors and retries in fields of the job
-// that a run without faults never writes.
+// that a run without faults never writes, and an archive keeps them.
 func (r *Reference) harmOfField(source string, field outcome.FieldChange) harm {
 	h := harm{kind: harmOf(field.Difference), source: source, subject: field.Subject, line: field.Line, diff: field.Diff}
-	if !r.q.Has(source) {
-		return h
-	}
 	h.hasFurtherItem = field.Kind == outcome.HasAnother
 	h.risesByOne = field.RisesByOne
 	top := topField(source, field.Subject)
-	isNote := field.RisesByOne || slices.Contains([]outcome.Kind{outcome.IsSet, outcome.Later, outcome.HasAnother}, field.Kind)
+	isNote := field.Kind == outcome.IsSet && slices.Contains(r.q.Archives, source)
+	if r.q.Has(source) {
+		isNote = field.RisesByOne || slices.Contains([]outcome.Kind{outcome.IsSet, outcome.Later, outcome.HasAnother}, field.Kind)
+	}
 	h.isOfAttempts = r.isBookkeeping(top, r.counters.Has(top) || (isNote && !r.q.Results[top]))
 	return h
 }
@@ -222,9 +222,7 @@ func (r *Reference) harmOfField(source string, field outcome.FieldChange) harm {
 // attempts, and no work. The locks that the worker held have been taken over, so such a lock may be
 // left behind.
 func (r *Reference) LearnCounters(control history.Data) (complete bool) {
-	harms := slices.DeleteFunc(r.compare(control), func(h harm) bool {
-		return h.subject == h.source || !r.q.Has(h.source)
-	})
+	harms := slices.DeleteFunc(r.compare(control), func(h harm) bool { return !r.mayCountAttempts(h) })
 	for _, h := range harms { // a list of attempts differs in its first item too
 		if h.hasFurtherItem {
 			r.counters.Add(h.entry())
@@ -244,10 +242,16 @@ func (r *Reference) LearnCounters(control history.Data) (complete bool) {
 // queue that is one higher there counts attempts too, although the claim does not write it.
 func (r *Reference) LearnLateCounters(control history.Data) {
 	for _, h := range r.compare(control) {
-		if h.risesByOne {
+		if h.risesByOne && r.mayCountAttempts(h) {
 			r.counters.Add(h.entry())
 		}
 	}
+}
+
+// mayCountAttempts takes a harm of a control run. A field outside the queue may be a copy of the
+// counter, as in a log, unless the user has placed the crash behind a write to it.
+func (r *Reference) mayCountAttempts(h harm) bool {
+	return h.subject != h.source && (r.q.Has(h.source) || (h.risesByOne && !r.q.Given.PlacesControls()))
 }
 
 // IsComplete reports whether the data lacks nothing that more time could bring.

@@ -128,3 +128,53 @@ func TestALockMayBeLeftBehindOnceAControlHasTakenItOver(t *testing.T) {
 		}
 	}
 }
+
+// documents returns the data of one collection, whose documents have new IDs.
+func documents(collection string, fields ...string) (data history.Data) {
+	for _, each := range fields {
+		record := state.New(state.Document, collection)
+		record.Set("", fmt.Sprintf(`{"_id": {"$oid": %q}, "seller": "ada", "done": true, %s}`, bson.NewObjectID().Hex(), each))
+		data.Records = append(data.Records, record)
+	}
+	return data
+}
+
+func namesOf(harms []harm) (names []string) {
+	for _, check := range dataChecks(harms) {
+		names = append(names, check.Name)
+	}
+	return names
+}
+
+func TestACopyOfTheQueuesNotesIsNoHarm(t *testing.T) {
+	const plain = `"tries": 1, "mails": 1`
+	for _, c := range []struct{ source, correction, fields, want string }{
+		{"log", "lease=1s", `"tries": 5, "mails": 1`, sameData},
+		{"log", "lease=1s", `"tries": 2, "mails": 2`, "doubled in log.mails"},
+		{"log", "handler=insert mails", `"tries": 2, "mails": 1`, "doubled in log.tries"},
+		{"log", "bookkeeping=log.error", plain + `, "error": "down"`, sameData},
+		{"log", "lease=1s", plain + `, "error": "down"`, "changed in log.error"},
+		{"archive", "lease=1s", plain + `, "error": "down"`, sameData},
+		{"archive", "lease=1s", `"tries": 2, "mails": 2`, "doubled in archive.mails"},
+	} {
+		q := &queue.Description{Jobs: "jobs", Collections: []string{"jobs"}, Archives: []string{"archive"}}
+		if err := q.Given.Add(c.correction); err != nil {
+			t.Fatal(err)
+		}
+		want := referenceOf(q, documents(c.source, plain), documents(c.source, plain), documents(c.source, plain))
+		want.LearnCounters(documents(c.source, `"tries": 2, "mails": 1`))
+		if got := namesOf(want.compare(documents(c.source, c.fields))); !slices.Equal(got, []string{c.want}) {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestARetriedJobIsNotTakenForItsDoubledChild(t *testing.T) {
+	const parent, child = `"kind": "settle", "cents": 5000, "attempts": `, `"kind": "payout", "cents": 4500, "attempts": 1`
+	q := &queue.Description{Jobs: "jobs", Collections: []string{"jobs"}, FollowUps: []string{"jobs"}}
+	plain := func() history.Data { return documents("jobs", parent+"1", child) }
+	harms := referenceOf(q, plain(), plain(), plain()).compare(documents("jobs", parent+"2", child, child))
+	if got := namesOf(harms); !slices.Equal(got, []string{"doubled in jobs"}) {
+		t.Errorf("got %q", got)
+	}
+}

@@ -79,6 +79,12 @@ func (c *Corrections) Bookkeeping() (entries []string, ok bool) {
 	return entries, ok
 }
 
+// PlacesControls reports whether the user has named the claim or the handler's start. Only the
+// proposed ones are sure to precede every effect outside the queue.
+func (c *Corrections) PlacesControls() bool {
+	return len(c.lists[keyClaim])+len(c.lists[keyHandler]) > 0
+}
+
 func (c *Corrections) isNamed(collection string) bool {
 	return collection != "" && slices.ContainsFunc(c.named, func(pattern string) bool {
 		matched, _ := path.Match(pattern, collection) // AddCollection has checked the pattern

@@ -35,6 +35,9 @@ type Description struct {
 	HeldLocks []string
 	// FollowUps has the collections to which both the publisher and a worker add documents.
 	FollowUps []string
+	// Archives has the collections outside the queue that get a document with the ID of a deleted
+	// job.
+	Archives []string
 
 	// Claims has the writes with which a worker takes a job. It is empty for workers that claim
 	// nothing, such as the relay of an outbox.

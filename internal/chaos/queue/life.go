@@ -84,10 +84,22 @@ func (d *Description) learnCollections(trace history.Trace) {
 	d.Locks = d.Given.or(keyLocks, d.proposeLocks(trace, jobs))
 	d.Collections = withOnce(jobs, slices.Concat(d.Locks, others, d.restless)...)
 	slices.Sort(d.Collections)
-	d.FollowUps = nil
-	for _, step := range d.changes(trace) {
-		if step.Creates && d.published[step.Collection] && d.Has(step.Collection) {
+	d.learnAdditions(d.changes(trace))
+}
+
+// learnAdditions finds the collections to which workers add a job, or move one.
+func (d *Description) learnAdditions(changes history.Trace) {
+	d.FollowUps, d.Archives = nil, nil
+	for _, step := range changes {
+		deletesItsJob := func(other history.Step) bool {
+			return other.Deletes && other.ID != "" && other.ID == step.ID && d.published[other.Collection] && d.Has(other.Collection)
+		}
+		switch {
+		case !step.Creates:
+		case d.published[step.Collection] && d.Has(step.Collection):
 			d.FollowUps = withOnce(d.FollowUps, step.Collection)
+		case !d.Has(step.Collection) && slices.ContainsFunc(changes, deletesItsJob):
+			d.Archives = withOnce(d.Archives, step.Collection)
 		}
 	}
 }

@@ -141,3 +141,17 @@ func TestALockThatIsHeldAtTheClaimIsToldFromItsJob(t *testing.T) {
 		}
 	}
 }
+
+func TestAnArchiveGetsTheIDOfADeletedJob(t *testing.T) {
+	for end, want := range map[string]string{"delete jobs": "[archive]", "update jobs done": "[]"} {
+		run := runOf("update jobs take, insert ledger, insert archive, " + end)
+		for i, id := range []string{"job", "job", "line", "job", "job"} {
+			run.Trace[i].ID = id
+		}
+		routine := Routine{{Name: "find jobs", Collection: "jobs"}: {count: 5, last: time.Second}}
+		d, err := routine.Describe("it polls jobs", Corrections{}).WithLife([]*history.Run{run}, nil)
+		if got := fmt.Sprint(d.Archives); got != want || err != nil {
+			t.Errorf("%s: want %s, got %s, %v", end, want, got, err)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package outcome
 // Which record or item of a run stands for which one of its reference.
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -55,8 +56,14 @@ func (p pairer) pair(lacking, surplus []*thing) (result pairing) {
 			result.missing = append(result.missing, t)
 		}
 	}
+	// The closest go first, or a mere lookalike could take the place of a thing that has changed.
+	distances := map[*thing]int{}
 	for _, t := range unpaired {
-		i := p.nearest(t, result.missing)
+		_, distances[t] = p.nearest(t, result.missing)
+	}
+	slices.SortStableFunc(unpaired, func(a, b *thing) int { return cmp.Compare(distances[a], distances[b]) })
+	for _, t := range unpaired {
+		i, _ := p.nearest(t, result.missing)
 		if i < 0 {
 			result.extra = append(result.extra, t)
 			continue
@@ -78,9 +85,10 @@ func (p pairer) idOf(t *thing) string {
 	return ""
 }
 
-// nearest returns the index of the thing that the given one most likely was, or -1.
-func (p pairer) nearest(t *thing, candidates []*thing) int {
-	best, fewest := -1, 0
+// nearest returns the index of the thing that the given one most likely was, or -1, and the number
+// of fields in which they differ.
+func (p pairer) nearest(t *thing, candidates []*thing) (best, fewest int) {
+	best = -1
 	for i, candidate := range candidates[:min(len(candidates), maxCandidates)] {
 		o := overlapOf(candidate, t)
 		isAlike := o.common > 0 && 2*o.common >= o.conflicting && !p.areDistinct(candidate, t)
@@ -89,7 +97,7 @@ func (p pairer) nearest(t *thing, candidates []*thing) int {
 			fewest = count
 		}
 	}
-	return best
+	return best, fewest
 }
 
 // areDistinct reports whether two things have different names, however alike they are otherwise.
