@@ -109,6 +109,8 @@ func Parse(body bson.D) *Command {
 		update = document.Get(statement, "u")
 		c.Upsert = document.Get(statement, "upsert") == true
 		c.Statements = statementsOf(body)
+	case "delete":
+		c.Filter, _ = document.Get(First(body, "deletes"), "q").(bson.D)
 	case "insert":
 		c.Documents = []bson.D{First(body, "documents")}
 	case "find":

@@ -25,12 +25,27 @@ func TestACommandIsNamedByItsKind(t *testing.T) {
 
 		`{"findandmodify": "jobs", "$db": "shop", "update": {"$set": {"lockedAt": 1}}}`:                      "findAndModify jobs (lockedAt)",
 		`{"update": "jobs", "$db": "shop", "updates": [{"u": {"$set": {"lockedAt": null, "status": "a"}}}]}`: "update jobs (-lockedAt, status)",
+		`{"update": "jobs", "$db": "shop", "updates": [{"u": {"status": "a", "body": {"order": 1}}}]}`:       "update jobs",
 		`{"bulkWrite": 1, "$db": "admin", "nsInfo": [{"ns": "shop.a"}, {"ns": "shop.b.c"}],
 		  "ops": [{"update": 1, "updateMods": {"$inc": {"sum": 1}}}]}`: "bulkWrite b.c (sum)",
 	} {
 		command := Parse(parseCommand(t, text))
 		if got := names.Of(command, command.Source("shop")); got != want {
 			t.Errorf("%s: want %q, got %q", text, want, got)
+		}
+	}
+}
+
+func TestEachKindOfWriteNamesItsDocument(t *testing.T) {
+	for _, text := range []string{
+		`{"insert": "locks", "documents": [{"_id": "a"}]}`,
+		`{"update": "locks", "updates": [{"q": {"_id": "a"}, "u": {"owner": 1}}]}`,
+		`{"delete": "locks", "deletes": [{"q": {"_id": "a"}, "limit": 1}]}`,
+		`{"findAndModify": "locks", "query": {"_id": "a"}, "remove": true}`,
+		`{"bulkWrite": 1, "nsInfo": [{"ns": "shop.locks"}], "ops": [{"delete": 0, "filter": {"_id": "a"}}]}`,
+	} {
+		if id := Parse(parseCommand(t, text)).Step("", "locks").ID; id != "a" {
+			t.Errorf("%s: got %q", text, id)
 		}
 	}
 }

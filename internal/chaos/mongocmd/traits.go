@@ -2,6 +2,7 @@ package mongocmd
 
 import (
 	"fmt"
+	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -65,9 +66,13 @@ func (t Traits) addStages(pipeline []bson.D) {
 	}
 }
 
-// addUpdate takes an update document, or a stage of an update's pipeline.
+// addUpdate takes an update document, or a stage of an update's pipeline. A replacement has no
+// traits, since its fields vary with the job.
 func (t Traits) addUpdate(update bson.D) {
 	for _, operator := range update {
+		if !strings.HasPrefix(operator.Key, "$") {
+			return
+		}
 		fields, _ := operator.Value.(bson.D)
 		if operator.Key != "$unset" {
 			t.addFields(fields)
