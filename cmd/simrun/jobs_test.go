@@ -294,6 +294,11 @@ func (s testService) handleJob(ctx context.Context, db *mongo.Database, job test
 	if err == nil {
 		err = s.chargeCard(ctx, job.ID)
 	}
+	if err == nil && s.flaw == "checkpoints" { // no flaw: that write looks like the job's end, and more follows
+		_, err = db.Collection("jobs").UpdateByID(ctx, job.ID, bson.M{"$set": bson.M{"charged": true}})
+		time.Sleep(5 * time.Second)
+		err = cmp.Or(err, s.chargeCard(ctx, job.ID))
+	}
 	if err == nil {
 		err = s.writeLine(ctx, db, job.ID, job.Attempt)
 	}

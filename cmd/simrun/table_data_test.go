@@ -122,6 +122,12 @@ func TestNeitherAWorkersMemoryNorARecurringJobIsTakenForHarm(t *testing.T) {
 	wantNone(t, out, "FAIL")
 }
 
+func TestNoCallOfAnEarlierRunCountsInTheNext(t *testing.T) {
+	t.Parallel()
+	flags := []string{"-silent", "-charge", "plain", "-flaw", "checkpoints", "-lease", "5m"}
+	wantJobsTable(t, exitHolds, flags, "--only", "crash-before-handler", "--parallel", "1")
+}
+
 func TestALossThatDoesNotComeAgainIsReported(t *testing.T) {
 	t.Parallel()
 	flags := []string{"-silent", "-write", "misses-once", "-marker", filepath.Join(t.TempDir(), "missed")}

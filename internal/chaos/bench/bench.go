@@ -217,7 +217,7 @@ func (b *Bench) probe(trial *rows.Trial, round *player.Round, victim *rig.Progra
 	}
 	for _, worker := range suspects {
 		offer := history.Step{At: b.run.Now(), Process: worker.Name, Kind: history.Remark, Name: "is offered a job, while the other workers are held"}
-		next, err := b.Try(rows.Offer(worker.Name))
+		next, err := b.Try(rows.Offer(worker.Name, b.profile.IsOneJobDone))
 		if err != nil {
 			return err
 		}

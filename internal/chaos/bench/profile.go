@@ -13,6 +13,10 @@ import (
 
 // Profile is what the benches of a table know of their service. It is safe for concurrent use.
 type Profile struct {
+	// IsOneJobDone is the rows.Trial.IsComplete of a single job. It is set before the first fault,
+	// unless the service has no data.
+	IsOneJobDone func(history.Data) bool
+
 	queue atomic.Pointer[queue.Description]
 	names mongocmd.Names
 

@@ -119,8 +119,11 @@ func Sample(events int, restart bool) Trial {
 	return Trial{Name: NoFault, Events: events, Outage: restart}
 }
 
-// Offer returns a trial whose job only one worker can take.
-func Offer(worker string) Trial { return Trial{Experiment: Experiment{OnlyFor: worker}} }
+// Offer returns a trial whose job only one worker can take. It must wait for all that the job does,
+// or a late call would count in the next trial.
+func Offer(worker string, isComplete func(history.Data) bool) Trial {
+	return Trial{Experiment: Experiment{OnlyFor: worker}, IsComplete: isComplete}
+}
 
 // StoppedAttempt is a control run, in which a worker dies at its handler's first effect.
 var StoppedAttempt = Trial{Name: "a stopped attempt", SparesVictim: true, Experiment: Experiment{AtStart: KillsHolder}}

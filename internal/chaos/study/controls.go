@@ -129,7 +129,7 @@ func (s *Study) tryMemory() (remembers bool, err error) {
 	}
 	trial := rows.Sample(1, false)
 	if len(s.Queue().Claims) > 0 {
-		trial = rows.Offer("worker-1")
+		trial = rows.Offer("worker-1", base.IsComplete)
 	}
 	trial.IsComplete = base.IsComplete
 	second, err := s.pool.tryAfresh(trial, trial)

@@ -66,6 +66,7 @@ func (s *Study) learn(progress io.Writer) error {
 		return fmt.Errorf("%w: without any fault, %s gets the status %s, so it has no effect that could be compared; "+
 			"check the call and your mock, or leave the call out with --ignore %[2]q", rig.ErrInconclusive, step.Name, step.Result)
 	}
+	s.profile.IsOneJobDone = base.IsComplete
 	s.references[1] = func() (*check.Reference, error) { return base, nil }
 	s.Collections = base.Compared(plain.Data.Sources)
 	if q := s.Queue(); !q.IsProtocol() {
