@@ -17,12 +17,15 @@ func writeMarkdown(out io.Writer, all report) error {
 	results := all.Results
 	var b strings.Builder
 	counts := map[Status]int{}
+	absent := 0
 	for i := range results {
-		if !results[i].IsAbsent {
+		if results[i].IsAbsent {
+			absent++
+		} else {
 			counts[results[i].Status()]++
 		}
 	}
-	fmt.Fprintf(&b, "## Fencepost: %s\n\n", formatTotals(counts))
+	fmt.Fprintf(&b, "## Fencepost: %s\n\n", formatTotals(counts, absent))
 	if unchecked := Unchecked(results...); unchecked != "" {
 		b.WriteString(unchecked + "\n\n")
 	}
@@ -51,6 +54,9 @@ func writeMarkdown(out io.Writer, all report) error {
 				b.WriteString(text)
 			}
 		}
+		if r := &results[i]; r.hasNoteOfTable() {
+			b.WriteString("\n" + escapeCell(r.Note) + "\n")
+		}
 	}
 	for i := range results {
 		for _, story := range storiesOf(&results[i]) {
@@ -68,7 +74,7 @@ func writeMarkdown(out io.Writer, all report) error {
 	return err
 }
 
-func formatTotals(counts map[Status]int) string {
+func formatTotals(counts map[Status]int, absent int) string {
 	total := counts[Violated] + counts[Skipped] + counts[Holds]
 	text := fmt.Sprintf("%d of %d hold", counts[Holds], total)
 	if counts[Violated] > 0 {
@@ -77,17 +83,23 @@ func formatTotals(counts map[Status]int) string {
 	if counts[Skipped] > 0 {
 		text += fmt.Sprintf(", %d skipped", counts[Skipped])
 	}
+	if absent > 0 {
+		text += fmt.Sprintf(", and %d with no such window", absent)
+	}
 	return text
 }
 
 var marks = map[Status]string{Holds: "✅", Violated: "❌", Skipped: "⚪"}
 
+// hasNoteOfTable holds for the first row of a worker's table, whose note is about all rows.
+func (r *Result) hasNoteOfTable() bool { return r.IsRow && len(r.CrashTables) > 0 && r.Note != "" }
+
 func writeRow(b *strings.Builder, r *Result) {
-	separator := ""
-	if r.Skipped != "" && r.Note != "" {
-		separator = "; "
+	details := r.Skipped
+	if r.Note != "" && !r.hasNoteOfTable() {
+		details = strings.TrimPrefix(details+"; "+r.Note, "; ")
 	}
-	details := escapeCell(r.Skipped + separator + r.Note)
+	details = escapeCell(details)
 	if details != "" {
 		details += "<br>"
 	}

@@ -206,6 +206,9 @@ func (s testService) runJob(db *mongo.Database) error {
 		}
 	}
 	ending := bson.M{"$set": bson.M{"status": "done"}}
+	if strings.HasPrefix(s.flaw, "transaction") {
+		return s.runTransaction(ctx, db, job, held)
+	}
 	if err := s.handleJob(ctx, db, job); err != nil {
 		ending = bson.M{"$set": bson.M{"due": time.Now(), "lastError": "failed"}}
 		if s.flaw == "limits-only-errors" && job.Attempt >= maxJobAttempts {
@@ -214,6 +217,24 @@ func (s testService) runJob(db *mongo.Database) error {
 	}
 	_, err = jobs.UpdateOne(ctx, held, ending)
 	return err
+}
+
+// runTransaction writes a job's line and its end together. With the flaw "transaction-unchecked" it
+// commits even if it no longer holds the job.
+func (s testService) runTransaction(ctx context.Context, db *mongo.Database, job testJob, held bson.M) error {
+	return db.Client().UseSession(ctx, func(ctx context.Context) error {
+		_, err := mongo.SessionFromContext(ctx).WithTransaction(ctx, func(ctx context.Context) (any, error) {
+			if err := s.writeLine(ctx, db, job.ID, job.Attempt); err != nil {
+				return nil, err
+			}
+			ended, err := db.Collection("jobs").UpdateOne(ctx, held, bson.M{"$set": bson.M{"status": "done"}})
+			if err == nil && ended.MatchedCount == 0 && s.flaw != "transaction-unchecked" {
+				err = mongo.ErrNoDocuments
+			}
+			return nil, err
+		})
+		return err
+	})
 }
 
 // runLocked keeps a job's lock in a collection of its own. With the flaw "lock-unfenced" it deletes

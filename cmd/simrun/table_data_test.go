@@ -122,6 +122,20 @@ func TestNeitherAWorkersMemoryNorARecurringJobIsTakenForHarm(t *testing.T) {
 	wantNone(t, out, "FAIL")
 }
 
+func TestAFrozenWorkerMustNotCommitAfterItsLease(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		flaw, want string
+		exit       int
+	}{{"transaction", "with one event: ok", exitHolds}, {"transaction-unchecked", "FAIL  doubled in ledger", exitViolated}} {
+		t.Run(c.flaw, func(t *testing.T) {
+			t.Parallel()
+			flags := []string{"-silent", "-write", "insert", "-flaw", c.flaw}
+			wantParts(t, wantJobsTable(t, c.exit, flags, "--only", "freeze", "--parallel", "1"), c.want)
+		})
+	}
+}
+
 func TestNoCallOfAnEarlierRunCountsInTheNext(t *testing.T) {
 	t.Parallel()
 	flags := []string{"-silent", "-charge", "plain", "-flaw", "checkpoints", "-lease", "5m"}

@@ -15,7 +15,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/chaos/check"
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
@@ -73,7 +72,7 @@ func (s *singles) inject(ctx context.Context) error {
 }
 
 // runAll runs the scenes, which have no fault, and then the faults at the commands that they show.
-// The table of a foreign queue always has the crashes, which cover what its life leaves out.
+// The table of a foreign queue always has some, which cover what its rows leave out.
 func (s *singles) runAll() (err error) {
 	q, plain := s.service.Queue(), s.service.Plain
 	scenes := rows.Scenes(q, s.table.Plan.Workers, s.table.Service.Concurrency)
@@ -94,10 +93,7 @@ func (s *singles) runAll() (err error) {
 	if s.table.SingleFaults {
 		trials = append(rows.Hazards(len(s.table.Service.Events)), trials...) // they take longest
 	} else {
-		trials = slices.DeleteFunc(trials, func(trial rows.Trial) bool {
-			fault, _ := trial.Fault()
-			return fault.Kind != faults.Crash
-		})
+		trials = slices.DeleteFunc(trials, func(trial rows.Trial) bool { return !rows.IsUsual(q, trial) })
 	}
 	if !q.IsProtocol() {
 		trials = append(trials, rows.CrashesInBatch(&plain.Run)...)

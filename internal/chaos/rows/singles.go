@@ -4,6 +4,7 @@ package rows
 // then each fault is injected once at each of them.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -87,6 +88,7 @@ func CommonVisits(runs []*history.Run) []history.Visit {
 // SingleFaults returns the trials for the scenes, given the run of each. A command gets its faults
 // in the first scene that has sent it, and a handler in every scene.
 func SingleFaults(q *queue.Description, scenes []Trial, runs []*history.Run) (trials []Trial) {
+	lease := cmp.Or(q.Lease, runs[0].Lease) // the run may precede the measurement
 	planned := map[faults.Fault]bool{}
 	for i, scene := range scenes {
 		for _, v := range runs[i].Visits {
@@ -94,7 +96,7 @@ func SingleFaults(q *queue.Description, scenes []Trial, runs []*history.Run) (tr
 				continue
 			}
 			for _, single := range singleFaults {
-				fault := single.faultAt(v.Point, runs[0].Lease)
+				fault := single.faultAt(v.Point, lease)
 				if !single.at(v) || (v.IsCommand && planned[fault]) {
 					continue
 				}
@@ -109,6 +111,14 @@ func SingleFaults(q *queue.Description, scenes []Trial, runs []*history.Run) (tr
 		}
 	}
 	return trials
+}
+
+// IsUsual reports whether each table of a foreign queue has a single fault. Those are the crashes,
+// and a freeze after the claim: the row with a stall holds a handler that has begun, whose
+// transaction then expires and cannot do harm.
+func IsUsual(q *queue.Description, trial Trial) bool {
+	fault, _ := trial.Fault()
+	return fault.Kind == faults.Crash || (fault.Kind == faults.Freeze && q.IsClaim(fault.Point))
 }
 
 // CrashesInBatch returns a crash after each write and call of a run, with several events. A worker

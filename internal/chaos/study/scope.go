@@ -4,6 +4,7 @@ package study
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -26,7 +27,7 @@ func (s *Study) Scope() (sentences []string) {
 		}
 	}
 	service := s.options.Service
-	list("compared with runs without faults", s.Collections)
+	list("compared with runs without faults", slices.DeleteFunc(slices.Clone(s.Collections), s.unchecked.Has))
 	list("left out as the queue's record of attempts", s.bookkeeping.Sorted())
 	list("left out as the queue's", s.Queue().LeftOut())
 	list("answered, but not compared, since they only read", s.profile.Reads())

@@ -85,7 +85,8 @@ func TestTheTerminalAndTheSummaryCountAWorkersRowsAlike(t *testing.T) {
 	summary, _ := os.ReadFile(filepath.Join(folder, "summary.md"))
 	out.Write(summary)
 	for _, want := range []string{
-		"note  Fencing: holds", "table the service: ", "        fix: an upsert", "1 of 3 passed, 1 SKIPPED, 1 FAILED", "1 of 3 violated, 1 skipped",
+		"note  Fencing: holds", "table the service: ", "        fix: an upsert", "1 of 3 passed, 1 SKIPPED, 1 FAILED",
+		"1 of 3 violated, 1 skipped, and 1 with no such window", "\nFencing: holds\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("want %q in:\n%s", want, &out)

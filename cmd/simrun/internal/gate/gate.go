@@ -69,7 +69,7 @@ func (g *Gate) Run(ctx context.Context, out, stderr io.Writer) (passed bool, err
 		fmt.Fprintln(out, "\nGATE FAILED: see the lines with FAIL.")
 		return false, err
 	case slices.ContainsFunc(results, func(r reports.Result) bool { return r.Skipped != "" }):
-		fmt.Fprintln(out, "\nGATE PASSED: no check failed. The lines with SKIP were not checked, or only in part.")
+		fmt.Fprintln(out, "\nGATE PASSED: no check failed. The lines with SKIP are known failures, or were not fully checked.")
 	default:
 		fmt.Fprintln(out, "\nGATE PASSED: all checks passed.")
 	}
