@@ -219,6 +219,16 @@ func TestAnswerMustNotDependOnACache(t *testing.T) {
 	wantOnlyInFaulty(t, only(), program, "POST /use gets another answer without the cache when: no fault")
 }
 
+func TestLateRepeatIsNotBlamedOnAColdCache(t *testing.T) {
+	painting := onRedisFlow(func(db *redis.Client, colour string) error { return do(db, "set", "colour", colour).Err() }, "/red", "/blue")
+	report, err := servicetest.Explore(only(), changed(painting, func(s *servicetest.Service) { s.Caches = []string{"page:*"} }))
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustShow(t, fmt.Sprint(report.CrashTable), `sent again DIFFERS
+		with a cold cache ok`)
+}
+
 func TestEncodedRecordWithAnIDIsNotTakenForChecked(t *testing.T) {
 	type file struct {
 		ID, Name  string

@@ -69,9 +69,9 @@
 //   - Files: a text of up to 64 KB with its IDs and times masked, and any other file by its digest.
 //     A file is not compared if no reference ends with one of its pattern, or if a run without
 //     faults renames or removes it. A file that stays open for appending, such as a ledger, is
-//     compared unless its first line begins with a time or has a log level. A file that is opened
-//     with O_RDWR and then locked, resized or written out of sequence marks its folder as a
-//     database, which is not compared.
+//     compared unless its first line begins with a time or has a log level. A file that a run
+//     without faults opens with O_RDWR and then locks, resizes or writes out of sequence marks its
+//     folder as a database, which is not compared.
 //   - JSON arrays: their order, if all references agree on it. An empty one is not null.
 //   - Outside calls: a call may move its credentials from a header into its body, as x/oauth2 does
 //     after a refusal.

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log"
 	"math/rand/v2"
 	"net/http"
@@ -70,6 +71,32 @@ func TestFileWhoseWriteMayFailIsOnlyNamed(t *testing.T) {
 	})
 	wantPass(t, only(faults.Crash), noting, "file:requests.txt.content")
 	wantPass(t, only(faults.Crash), ignoring(noting, "file:requests.txt.content"), "")
+}
+
+func TestLedgerThatIsCutBackAfterAFailedSyncIsStillCompared(t *testing.T) {
+	booking := func(w *simtest.World) servicetest.Service {
+		path := w.Disk("api").Path("ledger.csv")
+		return onRedisFlow(func(*redis.Client, string) error {
+			file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
+			if err != nil {
+				return err
+			}
+			defer file.Close()
+			if booked, err := io.ReadAll(file); err != nil || len(booked) > 0 {
+				return err
+			}
+			_, err = file.WriteString("17,500\n")
+			if err = errors.Join(err, file.Sync()); err != nil {
+				return errors.Join(err, file.Truncate(0))
+			}
+			return nil
+		}, "/book")(w)
+	}
+	for _, f := range findingsOf(t, only(faults.IOError), booking) {
+		if f.Severity != "not durable" { // it does not sync the folder
+			t.Error(f.Story())
+		}
+	}
 }
 
 func TestFileThatGrowsWithoutAnyRequestIsOnlyNamed(t *testing.T) {

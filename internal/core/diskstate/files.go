@@ -34,6 +34,8 @@ type Files struct {
 	usual map[string]bool
 	// appended holds the patterns of the files that the first run has opened for appending.
 	appended map[string]bool
+	// edited holds the patterns of the files that the first run has treated as a database.
+	edited map[string]bool
 	// temporary holds the patterns of the paths that the first run has used and never listed.
 	temporary []string
 }
@@ -41,7 +43,9 @@ type Files struct {
 // NewFiles returns one for the first run. A file is left out if only hosts for which isOwn does not
 // hold have written it, such as a broker.
 func NewFiles(isOwn func(host string) bool) *Files {
-	return &Files{isOwn: isOwn, skipped: map[string]bool{}, usual: map[string]bool{}, appended: map[string]bool{}}
+	return &Files{
+		isOwn: isOwn, skipped: map[string]bool{}, usual: map[string]bool{}, appended: map[string]bool{}, edited: map[string]bool{},
+	}
 }
 
 // Learn takes the paths in the operations of that run, and its states from the one before its first
@@ -161,6 +165,9 @@ func (f *Files) compared(all []simdisk.Listed) []simdisk.Listed {
 		if !f.isLearned && file.IsAppended {
 			f.appended[source] = true
 		}
+		if !f.isLearned && file.IsEdited {
+			f.edited[source] = true
+		}
 		isLeftOut := f.isOfOthers(file) || inStore || f.skipped[source] || f.isDatabase(file) || f.isScratch(file)
 		if file.OnDisk && !isLeftOut {
 			compared = append(compared, file)
@@ -174,17 +181,15 @@ func (f *Files) isOfOthers(file simdisk.Listed) bool {
 }
 
 // isDatabase goes by what the first run does with such a file, since a fault may end a run before
-// that shows, or make it write an upload twice.
+// that shows, or make it write an upload twice, or cut a ledger back.
 func (f *Files) isDatabase(file simdisk.Listed) bool {
 	switch {
 	case !file.IsUpdatable:
 		return false
-	case file.IsEdited:
-		return true
 	case f.isLearned:
-		return !f.usual[sourceOf(file)]
+		return !f.usual[sourceOf(file)] || (file.IsEdited && f.edited[sourceOf(file)])
 	}
-	return file.IsOpen
+	return file.IsEdited || file.IsOpen
 }
 
 // isScratch reports whether a file counts as a log or a temporary file. No step leaves it without a

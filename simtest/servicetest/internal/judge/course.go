@@ -65,6 +65,17 @@ func (l *Library) acceptedTwice(got *observed.Observation, repeats []scene.ID) (
 	return all
 }
 
+// withoutThoseOfWarm takes the differences of a run. In that with a cold cache, it leaves out what
+// the repeated steps cause with working caches too.
+func (l *Library) withoutThoseOfWarm(o outcome.Outcome, want scene.References) outcome.Outcome {
+	warm := l.Usual(want.Replies)
+	if warm == nil {
+		return o
+	}
+	usual := l.againstOrders(warm.Plain, want.AnyOf).Clauses()
+	return slices.DeleteFunc(o, func(d outcome.Difference) bool { return slices.Contains(usual, d.Line) })
+}
+
 // otherReplies returns the requests whose answers differ from those with working caches.
 func (l *Library) otherReplies(got *observed.Observation, id scene.ID) (o outcome.Outcome) {
 	warm := l.Usual(id)

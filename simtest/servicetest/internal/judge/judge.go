@@ -75,6 +75,7 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		j.End = l.Usual(want.AnyOf).AgainstListedOrder(got)
 	default:
 		j.End = withoutAllowedRetries(l.againstOrders(got, want.AnyOf), got.Steps)
+		j.End = l.withoutThoseOfWarm(j.End, want)
 		if got.Disturbance.Demotes {
 			j.End = withoutConsequences(j.End, got.Steps)
 		}
