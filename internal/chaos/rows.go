@@ -74,7 +74,7 @@ func (t *Table) runService(ctx context.Context, options player.Options, out io.W
 		result.Tables = append(result.Tables, singles.windows())
 	}
 	if len(result.Reports) == 0 {
-		return fmt.Errorf("--only %q: no row and no single fault begins with it", t.Only)
+		return fmt.Errorf("--only %q: no row and no single fault of this service begins with it", t.Only)
 	}
 	requireOneChecked(result.Reports...)
 	t.conclude(service, result)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/builtin"
 	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
+	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/internal/chaos/storm"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
@@ -96,6 +97,9 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	progress := masked{cmp.Or(t.Progress, out)}
 	if t.Service.IsBuiltIn() {
 		t.Plan.Workers = t.Variant.Replicas
+		if !slices.ContainsFunc(rows.Of(queue.Protocol(), t.Plan.Workers), t.selects) {
+			return nil, fmt.Errorf("--only %q: no row begins with it", t.Only)
+		}
 		t.Service.Events = []builtin.Event{{Topic: t.workload().Topics[0].Name, Data: "{}"}}
 	}
 	fmt.Fprintln(progress, "starting MongoDB and the workers")

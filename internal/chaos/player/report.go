@@ -119,8 +119,8 @@ func (p *Process) report(taskName string, kind journal.Kind, point string, data 
 		p.noteVisit(history.Visit{Point: point, IsEffective: true})
 		return true
 	})
-	// A handler has started, whatever fault fires now. Only the built-in worker reports early enough
-	// for a crash to prevent that.
+	// A handler has started, whatever fault fires now. Only the built-in worker reports early
+	// enough for a crash to prevent that.
 	preventsStart := func(f faults.Fault) bool {
 		return f.Kind == faults.Crash && f.Position == faults.Before && f.Point == point
 	}
