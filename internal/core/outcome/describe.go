@@ -30,7 +30,9 @@ func (f *Form) Describe(before, after *Snapshot) (all []string) {
 func (f *Form) describeSource(of *shaped, paired pairing) (lines []string) {
 	var changed []Difference
 	for _, pair := range paired.changed {
-		changed = append(changed, clauseOf(f.changes(of.source, pair, false)...))
+		if changes := f.changes(of.source, pair, false); len(changes) > 0 { // it may only have got an expiry
+			changed = append(changed, clauseOf(changes...))
+		}
 	}
 	lines = Of(changed...).Clauses()
 	if count := len(paired.missing); count > 0 {

@@ -19,7 +19,7 @@ func (h harm) mayOnlyCountTries() bool {
 // mayCountTries reports whether an item has only counts that have risen by one for each further
 // write, or fields that a run without faults leaves blank. Its record must be one that the step
 // works off: the step adds it or changes its other fields, and comes back to it after it has raised
-// a count. Any other number is the step's work, and so is all that an outside call has.
+// a count. Any other number is the step's work, and so is all that a call or a message has.
 func (h harm) mayCountTries(it *item) bool {
 	mayWriteIt := func(e Effect) bool { return e.Target == "" || state.IsTarget(it.source(), e.Target) }
 	countIn := func(writes []Write) int {
@@ -39,8 +39,8 @@ func (h harm) mayCountTries(it *item) bool {
 		return r.IsMissing() || (!r.IsOfTimes && slices.ContainsFunc(r.Fields, isOther))
 	}
 	isWorkedOff := h.task.count(it.source(), isOtherWork) > 0 && (!it.record.HasRisen || countIn(h.task.Writes) > 1)
-	isCall := state.HostOf(it.source()) != ""
-	return isWorkedOff && !isCall && !h.task.lacks(it) && 0 < it.record.Tries && it.record.Tries <= float64(max(1, surplus))
+	isSent := state.HostOf(it.source()) != "" || it.record.Noun == state.Message
+	return isWorkedOff && !isSent && !h.task.lacks(it) && 0 < it.record.Tries && it.record.Tries <= float64(max(1, surplus))
 }
 
 // Logs returns the sources that record each request of the step. A plain repeat adds a record to
