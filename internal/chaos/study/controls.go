@@ -128,10 +128,10 @@ func (s *Study) tryMemory() (remembers bool, err error) {
 		return false, err
 	}
 	trial := rows.Sample(1, false)
+	trial.IsComplete = base.IsComplete
 	if len(s.Queue().Claims) > 0 {
 		trial = rows.Offer("worker-1", base.IsComplete)
 	}
-	trial.IsComplete = base.IsComplete
 	second, err := s.pool.tryAfresh(trial, trial)
 	if err != nil || base.IsComplete(second.Data) {
 		return false, err
