@@ -16,5 +16,5 @@ mutants: [success-without-token, reap-takes-live, failure-as-success]
 chaos:
   - duration: 5s
     seed: 7
-table: # on the model, since the action has no mongod; ".ci/run table" uses a real one
+table: # on the model, since the action has no mongod; ".ci/run mongodb" uses a real one
   - mongodb: model

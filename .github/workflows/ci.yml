@@ -28,11 +28,11 @@ jobs:
         shell: bash
         run: |
           case $GITHUB_EVENT_NAME in
-          push | pull_request) wanted='^(slow:.*|seeds|mutants|applications|search)$' ;;
+          push | pull_request) wanted='^(integration:.*|sweep|slow:.*|applications|search)$' ;;
           *) wanted=. ;;
           esac
           echo "run=$(.ci/run --list | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
-          echo "long=$(.ci/long --list | grep -E "$wanted" | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
+          echo "long=$(.ci/long --list | grep -E "$wanted" | grep -vx unrun | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
 
   # What every change must pass, with the steps side by side.
   run:
@@ -57,10 +57,16 @@ jobs:
             ~/.cache/fencepost/overlay
           key: go-${{ github.sha }}
           restore-keys: go-
+      - uses: actions/cache@v6
+        if: matrix.step == 'lint'
+        with:
+          path: ~/.cache/staticcheck
+          key: staticcheck-${{ github.sha }}
+          restore-keys: staticcheck-
       - run: .ci/run ${{ matrix.step }}
       # This step builds for both runtimes. A cache for each step would exceed the repository's quota.
       - uses: actions/cache/save@v6
-        if: matrix.step == 'integration'
+        if: matrix.step == 'features'
         with:
           path: |
             /go/pkg/mod
@@ -106,6 +112,7 @@ jobs:
         step: ${{ fromJSON(needs.list.outputs.long) }}
     env:
       FENCEPOST_MONGODB_IMAGE: mongo:7
+      FENCEPOST_TEST_LOGS: /tmp/test-logs
     steps:
       - uses: actions/checkout@v7
         with:
@@ -121,6 +128,30 @@ jobs:
           key: go-${{ github.sha }}
           restore-keys: go-
       - run: .ci/long ${{ matrix.step }}
+      - uses: actions/upload-artifact@v7
+        if: always()
+        with:
+          name: test-logs-${{ strategy.job-index }}
+          path: /tmp/test-logs
+          if-no-files-found: ignore
+          retention-days: 3
+
+  # Fails if some test has passed in none of the night's steps.
+  unrun:
+    needs: long
+    if: always() && (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
+    runs-on: ubuntu-latest
+    container: golang:1.27
+    env:
+      FENCEPOST_TEST_LOGS: /tmp/test-logs
+    steps:
+      - uses: actions/checkout@v7
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: test-logs-*
+          path: /tmp/test-logs
+      - run: .ci/long unrun
 
   # Runs the published action on this repository.
   action:

@@ -1,5 +1,4 @@
-// Package long lets a test say that it is slow. Such a test runs only in .ci/long, so a cheaper
-// test of its feature must stay in .ci/run.
+// Package long lets a test say that it is slow. Such a test runs only in ".ci/long slow".
 package long
 
 import (

@@ -143,3 +143,15 @@ func resolve(repository fs.FS, link string) error {
 func anchorOf(title string) string {
 	return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(title), ""), " ", "-")
 }
+
+// captures returns the first group of each match.
+func captures(pattern *regexp.Regexp, text string) (found []string) {
+	for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+		found = append(found, match[1])
+	}
+	return found
+}
+
+func isScript(file string) bool {
+	return strings.HasPrefix(file, ".ci/") || strings.HasPrefix(file, ".github/")
+}

@@ -83,12 +83,20 @@ func TestThePageOnCompatibilityNamesExistingTests(t *testing.T) {
 		t.Fatal(err)
 	}
 	var existing []string
-	for _, packages := range []string{"engine/...", "properties/..."} {
-		source, err := testSource(repository, packages)
+	for _, folder := range []string{"engine", "properties"} {
+		err := fs.WalkDir(repository, folder, func(file string, _ fs.DirEntry, err error) error {
+			if err != nil || !strings.HasSuffix(file, "_test.go") {
+				return err
+			}
+			source, err := fs.ReadFile(repository, file)
+			if linuxBuilds(file, source) {
+				existing = append(existing, captures(regexp.MustCompile(`(?m)^func (Test\w+)\(`), string(source))...)
+			}
+			return err
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		existing = append(existing, captures(testFunction, source)...)
 	}
 	named := captures(regexp.MustCompile("`(Test\\w+)`"), string(text))
 	if len(named) == 0 {

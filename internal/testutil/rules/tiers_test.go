@@ -5,9 +5,11 @@ package rules
 
 import (
 	"go/ast"
+	"go/build"
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -34,7 +36,7 @@ func TestIntegrationTestsHaveTheirBuildTag(t *testing.T) {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && (entry.Name() == "testdata" || moduleOf(repository, file) != "."):
+		case entry.IsDir() && (entry.Name() == "testdata" || isNestedModule(repository, file)):
 			return fs.SkipDir
 		case path.Ext(file) != ".go":
 			return nil
@@ -76,7 +78,7 @@ func TestFilesInTheWrongTierAreReported(t *testing.T) {
 func tierProblems(t *testing.T, file string, source []byte) (problems []string) {
 	isTest := strings.HasSuffix(file, "_test.go")
 	isPlain := linuxBuilds(file, source)
-	// The scripts find the tag at that position, and no user's build may depend on it.
+	// A reader finds the tag at that position, and no user's build may depend on it.
 	mayDependOnTag := isTest && strings.HasPrefix(string(source), "//go:build "+integrationTag)
 	if isPlain != linuxBuilds(file, source, integrationTag) && !mayDependOnTag {
 		return []string{"only a test file may have the tag " + integrationTag + ", at the start of its first line"}
@@ -101,4 +103,17 @@ func tierProblems(t *testing.T, file string, source []byte) (problems []string) 
 		return true
 	})
 	return problems
+}
+
+func isNestedModule(repository fs.FS, folder string) bool {
+	_, err := fs.Stat(repository, path.Join(folder, "go.mod"))
+	return err == nil && folder != "."
+}
+
+func linuxBuilds(file string, text []byte, tags ...string) bool {
+	linux := build.Default
+	linux.GOOS, linux.GOARCH, linux.BuildTags = "linux", "amd64", tags
+	linux.OpenFile = func(string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(string(text))), nil }
+	matches, err := linux.MatchFile(path.Split(file))
+	return matches && err == nil
 }

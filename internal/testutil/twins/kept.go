@@ -73,7 +73,6 @@ func replayKept(t *testing.T, invariant string, build func(*simtest.World)) simt
 }
 
 // KeptPlans lists the files that name the test, or lie in its folder since it was renamed.
-// It leaves out, and logs, those that need another build.
 func KeptPlans(t testing.TB) (paths []string) {
 	all, _ := filepath.Glob("testdata/simtest/*/*.txt") // the pattern is valid
 	for _, path := range all {
@@ -82,11 +81,7 @@ func KeptPlans(t testing.TB) (paths []string) {
 			t.Fatal(err)
 		}
 		inFolder := filepath.Base(filepath.Dir(path)) == strings.ReplaceAll(t.Name(), "/", "-")
-		switch {
-		case !inFolder && !strings.Contains(string(text), "\n# test: "+t.Name()+"\n"):
-		case needsOlderRedis(path):
-			t.Logf("%s is not checked here: .ci/run older-plans runs it with go-redis 9.7", path)
-		default:
+		if inFolder || strings.Contains(string(text), "\n# test: "+t.Name()+"\n") {
 			paths = append(paths, path)
 		}
 	}
