@@ -23,7 +23,7 @@ import (
 const lease = 30 * time.Second // the default LockTimeout
 
 // However workers race or die, there is one record of each delivery and attempt, and whatever a
-// crash leaves half done is repaired in time. That is invariant I2, in i02_uniqueness.go.
+// crash leaves half done is repaired in time. That is invariant I2, in convergence.go.
 func TestConvergence(t *testing.T) {
 	check(t, "I2", "another worker finished what a dead one had left", finishesForAnother, func(t *rapid.T) explore.Case {
 		c := anyCase.Draw(t, "case")
@@ -34,7 +34,7 @@ func TestConvergence(t *testing.T) {
 }
 
 // Once another worker has ended an expired attempt, the late result of the first is refused. That
-// is invariant I3, in i03_fencing.go.
+// is invariant I3, in fencing.go.
 func TestFencing(t *testing.T) {
 	check(t, "I3", "a stale result was refused", refusesAStaleResult, func(t *rapid.T) explore.Case {
 		c := anyCase.Draw(t, "case")
@@ -49,7 +49,7 @@ func TestFencing(t *testing.T) {
 }
 
 // A failed or lost attempt is followed by one more, never by none or two, until the retries run
-// out. That is invariant I6, in i06_numbering.go.
+// out. That is invariant I6, in next_attempt.go.
 func TestExactlyOneNextAttempt(t *testing.T) {
 	check(t, "I6", "another worker created the attempt after a dead one's", retriesForAnother, func(t *rapid.T) explore.Case {
 		c := anyCase.Draw(t, "case")

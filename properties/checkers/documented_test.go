@@ -11,10 +11,11 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/properties/internal/invariant"
 )
 
 func TestInvariantTablesAreUpToDate(t *testing.T) {
-	tables := map[string][]properties.Property{"## Idempotency guards": properties.Guarded}
+	tables := map[string][]properties.Property{"## Idempotency guards": invariant.Guarded}
 	for _, p := range properties.All {
 		heading := "## The engine"
 		if p.Conformance {
@@ -51,7 +52,7 @@ func definingFile(t *testing.T, p properties.Property) string {
 
 // sources lists the files of the invariants that match a pattern, relative to package properties.
 func sources(pattern string) []string {
-	engine, _ := fs.Glob(os.DirFS(".."), pattern)
+	engine, _ := fs.Glob(os.DirFS(".."), "internal/invariant/"+pattern)
 	guards, _ := fs.Glob(os.DirFS(".."), "guards/"+pattern)
 	return slices.DeleteFunc(append(engine, guards...), func(file string) bool { return strings.HasSuffix(file, "_test.go") })
 }

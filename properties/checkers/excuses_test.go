@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/properties/internal/invariant"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -84,7 +85,7 @@ func TestEveryExcuseEndsAtItsBound(t *testing.T) {
 }
 
 func TestEveryExcuseQuotesTheManual(t *testing.T) {
-	for _, excuse := range properties.Excuses {
+	for _, excuse := range invariant.Excuses {
 		page, err := os.ReadFile(filepath.Join("../..", excuse.Page))
 		if err != nil {
 			t.Fatal(err)

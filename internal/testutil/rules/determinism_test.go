@@ -27,7 +27,7 @@ var deterministic = []string{
 	"engine/idempotency/enginepg", "engine/idempotency/lease", "engine/idempotency/once",
 	"engine/idempotency/durable/pgconsumer",
 	"faults", "sim", "internal/enginetest/port", "internal/enginetest/journal", "internal/backend/mongo/mongosim/...", "internal/enginetest/redissim/...", "internal/enginetest/pgsim",
-	"scenarios", "internal/enginetest/calls", "properties", "properties/guards", "internal/enginetest/mutants", "internal/core/world", "internal/core/journal",
+	"scenarios", "internal/enginetest/calls", "properties/internal/invariant", "properties/guards", "internal/enginetest/mutants", "internal/core/world", "internal/core/journal",
 	"internal/protocol/...", "internal/core/runtime/digest", "internal/core/runtime/panicked",
 }
 
@@ -69,7 +69,7 @@ var exceptions = map[string]string{
 
 	"engine/internal/payload decodeByNames: map range":          "fills a set",
 	"engine/internal/payload decodeByNames: use of maps.Values": "only for a test of membership",
-	"properties driftOver: map range":                           "takes the maximum",
+	"properties/internal/invariant driftOver: map range":        "takes the maximum",
 
 	"internal/core/journal var: use of sync.Pool":                  "every pooled event is written before it is read",
 	"internal/core/journal memory: use of sync.Get":                "the same",
