@@ -37,12 +37,12 @@ func TestInvariantTablesAreUpToDate(t *testing.T) {
 
 func definingFile(t *testing.T, p properties.Property) string {
 	t.Helper()
-	for _, file := range sources("[a-z][0-9]*_*.go") {
+	for _, file := range sources("*.go") {
 		source, err := os.ReadFile(filepath.Join("..", file))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(string(source), fmt.Sprintf("%q", p.ID)) {
+		if strings.Contains(string(source), fmt.Sprintf("ID: %q", p.ID)) {
 			return file
 		}
 	}

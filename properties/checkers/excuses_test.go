@@ -106,8 +106,8 @@ func usesOfExcuses(t *testing.T) map[string]int {
 		return regexp.MustCompile(pattern).FindAllStringSubmatch(string(source), -1)
 	}
 	reasons, uses := map[string]string{}, map[string]int{}
-	owners := map[string]string{"documents.go": "I11"} // I4 and I5 ask the same question
-	for _, match := range find(`(by\w+) += excuse\("(.+?)"`, "excuses.go") {
+	owners := map[string]string{"internal/invariant/documents.go": "I11"} // I4 and I5 ask the same question
+	for _, match := range find(`(by\w+) += excuse\("(.+?)"`, "internal/invariant/excuses.go") {
 		reasons[match[1]] = match[2]
 	}
 	for _, match := range find(`(by\w+) += "(.+?)"`, "guards/guards.go") {
@@ -117,7 +117,7 @@ func usesOfExcuses(t *testing.T) map[string]int {
 		owners[definingFile(t, p)] = p.ID
 	}
 	for _, file := range sources("*.go") {
-		if file == "exercise.go" || filepath.Base(file) == "guards.go" { // they only pass excuses on
+		if filepath.Base(file) == "exercise.go" || filepath.Base(file) == "guards.go" { // they only pass excuses on
 			continue
 		}
 		for _, match := range find(`\.(?:[eE]xcused|checkedUnless)\(\s*([^,]+),`, file) {
