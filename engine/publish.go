@@ -166,10 +166,12 @@ func encode[T any](e *Engine, topic string, data T, options PublishOptions) (pub
 	}
 	message := publisher.Message{
 		Data: encoded, Format: format, Headers: options.Headers, Key: options.Key, Delay: roundDelay(options.Delay),
-		OrderingKey: options.OrderingKey, Size: len(topic) + len(options.OrderingKey) + len(encoded.Value),
+		OrderingKey: options.OrderingKey, Size: len(topic) + len(options.OrderingKey) + len(encoded.Value) + format.Size(),
 	}
 	if options.Key != "" {
-		message.Repeats = publisher.Repeats[T](e.codec, message)
+		message.Repeats = func(stored any, storedFormat payload.Format) bool {
+			return payload.Same[T](e.codec, encoded, format, stored, storedFormat)
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(options.Headers)) {
 		message.Size += len(name) + len(options.Headers[name]) + 7 // type, length and two terminators

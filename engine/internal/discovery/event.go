@@ -41,6 +41,8 @@ type Event struct {
 	Registry    *bool    // whether its publisher had one; nil if it does not say
 	Uncoded     []string // see payload.Format
 	Codecs      []string // likewise
+	Protobuf    []string // likewise
+	Omitted     []string // likewise
 	Headers     bson.D
 	Whole       bool // Data and Headers were read
 	CreatedAt   bson.DateTime

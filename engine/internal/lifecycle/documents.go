@@ -52,6 +52,10 @@ func DecodeEvent(stored bson.D) (event Event) {
 			event.Registry = new(len(event.Codecs) > 0)
 		case "uncoded":
 			event.Uncoded = decodeTexts(field.Value)
+		case "protobuf":
+			event.Protobuf = decodeTexts(field.Value)
+		case "omitted":
+			event.Omitted = decodeTexts(field.Value)
 		case "registry":
 			event.Registry = new(field.Value == true)
 		case "headers":

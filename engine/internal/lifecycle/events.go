@@ -19,6 +19,8 @@ type NewEvent struct {
 	Encoding  string
 	Registry  *bool // stored unless nil
 	Uncoded   []string
+	Protobuf  []string
+	Omitted   []string
 	Headers   map[string]string
 	CreatedAt bson.DateTime
 	// KeptUntil is the end of its publisher's retention, or zero for never. With MayExpire it goes
@@ -53,6 +55,12 @@ func (e NewEvent) upsert() store.Statement {
 	}
 	if len(e.Uncoded) > 0 {
 		fields = append(fields, is("uncoded", array(e.Uncoded)))
+	}
+	if len(e.Protobuf) > 0 {
+		fields = append(fields, is("protobuf", array(e.Protobuf)))
+	}
+	if len(e.Omitted) > 0 {
+		fields = append(fields, is("omitted", array(e.Omitted)))
 	}
 	if len(e.Headers) > 0 {
 		header := func(name string) bson.E { return is(name, e.Headers[name]) }

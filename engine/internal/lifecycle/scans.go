@@ -73,7 +73,7 @@ func (f *feed) page(branches bson.A, fields bson.D, limit int) []bson.D {
 var (
 	eventMetadata = Ascending("topic", "sequence", "firstSequence", "createdAt", "unsettled", "delayedAt", "delayMs",
 		keptUntilField, "expiresAt", "expireUnfinished", OrderingKey)
-	wholeEvent = slices.Concat(eventMetadata, Ascending("data", "encoding", "codecs", "registry", "uncoded", "headers"))
+	wholeEvent = slices.Concat(eventMetadata, Ascending("data", "encoding", "codecs", "registry", "uncoded", "protobuf", "omitted", "headers"))
 )
 
 // Scan is a query for the new events of several topics, in one kind of feed.

@@ -5,6 +5,8 @@ import (
 	"iter"
 	"reflect"
 	"slices"
+	"strings"
+	"sync"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
@@ -56,6 +58,32 @@ func (d dialect) checkParts(v reflect.Value, check func(reflect.Value) *lossErro
 		}
 	}
 	return first
+}
+
+// declaration is what a type declares, at any depth.
+type declaration struct {
+	hasAny       bool
+	hasMessage   bool // see isMessage
+	readsMessage bool // see readsAsMessage
+	omitsEmpty   bool // a field outside of messages has omitempty in a tag
+}
+
+var declarations sync.Map // of reflect.Type to declaration
+
+func declarationOf(t reflect.Type) declaration {
+	return cached(&declarations, t, func() declaration {
+		types := declaredTypes(t, nil)
+		return declaration{
+			hasAny:     slices.Contains(types, reflect.TypeFor[any]()),
+			hasMessage: slices.ContainsFunc(types, isMessage), readsMessage: slices.ContainsFunc(types, readsAsMessage),
+			omitsEmpty: slices.ContainsFunc(types, omitsEmpty),
+		}
+	})
+}
+
+func omitsEmpty(t reflect.Type) bool {
+	omits := func(field reflect.StructField) bool { return strings.Contains(tagOf(field, true), "omitempty") }
+	return t.Kind() == reflect.Struct && !isMessage(t) && slices.ContainsFunc(reflect.VisibleFields(t), omits)
 }
 
 // declaredTypes appends t, and the types of its elements and exported fields at any depth, unless

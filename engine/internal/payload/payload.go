@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sync"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -45,7 +46,26 @@ type Format struct {
 	// Codecs is what those have instead: the paths at which a codec has written, or nil if the
 	// event does not say. Only release 0.5 stored a list that is not empty.
 	Codecs []string
+	// Protobuf has the type of each message in its wire format, as in "shop.Line=data.lines.*",
+	// and the fields of each type that occurs, as in "shop.Line 1:string 2:.shop.Price". It is nil
+	// in the events of earlier releases.
+	Protobuf []string
+	// Omitted has the paths of the struct fields that were left out as empty.
+	Omitted []string
 }
+
+// arrayOverhead bounds the bytes that a BSON array adds to each of its strings.
+const arrayOverhead = 16
+
+// Size bounds the stored bytes of the lists that have no limit of their own.
+func (f Format) Size() (size int) {
+	for _, entry := range slices.Concat(f.Protobuf, f.Omitted) {
+		size += len(entry) + arrayOverhead
+	}
+	return size
+}
+
+func (f Format) hasWireFormat() bool { return f.Encoding == Protobuf || f.Encoding == ProtobufJSONTags }
 
 // Codec encodes and decodes the data of events. It is safe for concurrent use.
 type Codec struct {
@@ -57,7 +77,8 @@ type Codec struct {
 
 // New returns the codec for a client. With writeDefaults, the client's settings only decode.
 func New(client store.Codec, writeDefaults bool) Codec {
-	c := Codec{writer: dialect(client), reader: dialect(client)}
+	own := dialect{Registry: client.Registry, JSONTags: client.JSONTags, Encoder: client.Encoder, Decoder: client.Decoder, wired: &sync.Map{}}
+	c := Codec{writer: own, reader: own}
 	c.keepsBSONTypes = c.reader.wantsBSONTypes()
 	switch {
 	case writeDefaults:
@@ -79,7 +100,7 @@ func Encode[T any](c Codec, data T) (bson.RawValue, Format, error) {
 	}
 	writer, format := c.writer, c.format
 	// Every consumer can read messages beside the defaults, whatever its registry.
-	if declaresMessage(value.Type()) && !writer.usesCodec(value) {
+	if declarationOf(value.Type()).hasMessage && !writer.usesCodec(value) {
 		writer, format = dialect{JSONTags: writer.JSONTags}, Format{Encoding: Protobuf, Registry: new(false)}
 		if writer.JSONTags {
 			format.Encoding = ProtobufJSONTags
@@ -92,6 +113,7 @@ func Encode[T any](c Codec, data T) (bson.RawValue, Format, error) {
 	if format.Encoding == Client || format.Encoding == ClientJSONTags {
 		format.Uncoded = writer.uncoded(data)
 	}
+	writer.describe(value.Type(), encoded, &format)
 	return encoded, format, nil
 }
 
@@ -108,20 +130,8 @@ func (d dialect) encodeWhole(value reflect.Value) (bson.RawValue, error) {
 }
 
 // Decode converts the stored data of an event to a T. Null and absent data are the zero value.
-// It fails if a codec would change a value that the event shows was written without one.
-func Decode[T any](c Codec, stored any, format Format) (T, error) {
-	data, err := decodeStored[T](c, stored, format)
-	if err != nil || c.keepsBSONTypes {
-		return data, err
-	}
-	if slices.Contains(declaredTypes(reflect.TypeFor[T](), nil), reflect.TypeFor[any]()) {
-		c.reader.useGoTypes(reflect.ValueOf(&data).Elem())
-	}
-	return data, nil
-}
-
-// decodeStored decodes with the dialect that fits the format. An any gets BSON's types.
-func decodeStored[T any](c Codec, stored any, format Format) (data T, err error) {
+// It fails if the T would get another value than was meant, or nothing of the data.
+func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 	if stored == nil {
 		return data, nil
 	}
@@ -129,32 +139,55 @@ func decodeStored[T any](c Codec, stored any, format Format) (data T, err error)
 	if err != nil {
 		return data, err
 	}
-	if format.Encoding == Protobuf || format.Encoding == ProtobufJSONTags || (format.Encoding == Default && format.Registry == nil) {
-		return decode[T](dialect{JSONTags: format.Encoding == ProtobufJSONTags}, document)
+	data, used, err := decodeStored[T](c, document, format)
+	if err == nil {
+		err = used.checkFit(reflect.TypeFor[T](), bson.Raw(document).Lookup("data"), format)
+	}
+	if err == nil && !c.keepsBSONTypes && declarationOf(reflect.TypeFor[T]()).hasAny {
+		c.reader.useGoTypes(reflect.ValueOf(&data).Elem())
+	}
+	return data, err
+}
+
+// decodeStored decodes with the dialect that fits the format, and returns that dialect. An any gets
+// BSON's types. It fails if a codec would change a value that was written without one.
+func decodeStored[T any](c Codec, document bson.Raw, format Format) (data T, used dialect, err error) {
+	if format.hasWireFormat() || (format.Encoding == Default && format.Registry == nil) {
+		used = dialect{JSONTags: format.Encoding == ProtobufJSONTags}
+		data, err = decode[T](used, document)
+		return data, used, err
 	}
 	standard := dialect{JSONTags: format.Encoding == ClientJSONTags, Decoder: c.reader.Decoder}
 	sameTags := standard.JSONTags == c.reader.JSONTags
 	hadRegistry := format.Registry == nil || *format.Registry // release 0.4 took it to be like the consumer
 	switch {
 	case c.reader.Registry == nil, format.Registry == nil && !sameTags:
-		return decode[T](standard, document)
+		data, err = decode[T](standard, document)
+		return data, standard, err
 	case hadRegistry && sameTags:
 		data, err = decode[T](c.reader, document)
 	default:
 		var usedCodecs bool
 		data, usedCodecs, err = decodeMismatched[T](c.reader, standard, document, hadRegistry)
 		if !usedCodecs {
-			return data, err
+			return data, standard, err
 		}
 	}
 	if err != nil {
-		return data, err
+		return data, c.reader, err
 	}
-	return data, c.reader.checkDrift(data, bson.Raw(document).Lookup("data"), format)
+	return data, c.reader, c.reader.checkDrift(data, document.Lookup("data"), format)
 }
 
-// dialect is a registry with its options.
-type dialect store.Codec
+// dialect is a registry with its options: see store.Codec.
+type dialect struct {
+	Registry *bson.Registry
+	JSONTags bool
+	Encoder  func(*bson.Encoder)
+	Decoder  func(*bson.Decoder)
+
+	wired *sync.Map // what withWireFormat has made of Registry, by typeKey
+}
 
 func (d dialect) registry() *bson.Registry { return cmp.Or(d.Registry, standardRegistry[d.JSONTags]) }
 

@@ -6,64 +6,88 @@ package payload
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
-	"slices"
-	"strings"
+	"sync"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/runtime/protoiface"
+	"google.golang.org/protobuf/runtime/protoimpl"
 )
 
-func declaresMessage(t reflect.Type) bool {
-	return slices.ContainsFunc(declaredTypes(t, nil), isMessage)
+// isMessage reports whether the type is the struct of a protobuf message.
+func isMessage(t reflect.Type) bool { return declaresItself[proto.Message](t) }
+
+// isOlderMessage reports whether the type is that of a message of protobuf's older Go APIs, such as
+// gogo's. Their extensions are beyond today's library, so they are stored like any other struct.
+func isOlderMessage(t reflect.Type) bool {
+	return declaresItself[protoiface.MessageV1](t) && !isMessage(t)
 }
 
-// isMessage reports whether the type is the struct of a protobuf message. A struct that embeds a
-// message inherits its methods, but may have other fields, so it is none.
-func isMessage(t reflect.Type) bool {
-	message := reflect.TypeFor[proto.Message]()
-	if t.Kind() != reflect.Struct || !reflect.PointerTo(t).Implements(message) {
+// readsAsMessage reports whether the type can be read from the wire format.
+func readsAsMessage(t reflect.Type) bool { return isMessage(t) || isOlderMessage(t) }
+
+// declaresItself reports whether the type is a struct whose pointer has the methods of I. A struct
+// that embeds a message inherits its methods, but may have other fields, so it does not count.
+func declaresItself[I any](t reflect.Type) bool {
+	methods := reflect.TypeFor[I]()
+	if t.Kind() != reflect.Struct || !reflect.PointerTo(t).Implements(methods) {
 		return false
 	}
-	for field := range t.Fields() {
-		if field.Anonymous && (field.Type.Implements(message) || reflect.PointerTo(field.Type).Implements(message)) {
+	for i := range t.NumField() {
+		field := t.Field(i)
+		if field.Anonymous && (field.Type.Implements(methods) || reflect.PointerTo(field.Type).Implements(methods)) {
 			return false
 		}
 	}
 	return true
 }
 
-// messageOf returns the message for a value of a type that isMessage accepts.
+// messageOf returns the message for a value of a type that readsAsMessage accepts. Package
+// protoadapt would do for an older one, but is newer than the protobuf that a user may have pinned.
 func messageOf(v reflect.Value) proto.Message {
-	if v.CanAddr() {
-		return v.Addr().Interface().(proto.Message)
+	if !v.CanAddr() {
+		v = pointerToCopy(v).Elem()
 	}
-	return pointerToCopy(v).Interface().(proto.Message)
+	return protoimpl.X.ProtoMessageV2Of(v.Addr().Interface())
 }
+
+// standardWired is dialect.wired for the standard registries.
+var standardWired sync.Map
 
 // withWireFormat returns the dialect for data of the type. A registry cannot be copied, so if the
 // type declares a message, a new one forwards to the codecs of the other declared types. A codec
 // for the interface proto.Message would also take a struct that embeds a message.
 func (d dialect) withWireFormat(t reflect.Type) dialect {
-	if !declaresMessage(t) {
+	if !declarationOf(t).readsMessage {
 		return d
 	}
-	registry := bson.NewRegistry()
+	cache := d.wired
+	if d.Registry == nil {
+		cache = &standardWired
+	}
+	d.Registry = cached(cache, typeKey{t, d.JSONTags}, func() *bson.Registry { return d.newWireRegistry(t) })
+	return d
+}
+
+func (d dialect) newWireRegistry(t reflect.Type) *bson.Registry {
+	registry, base := bson.NewRegistry(), forwarder{d.registry()}
 	for _, declared := range declaredTypes(t, nil) {
 		switch {
 		case declared.Kind() == reflect.Interface, d.hasOwnEncoder(reflect.New(declared).Elem()), d.hasOwnDecoder(declared):
-			registry.RegisterTypeEncoder(declared, forwarder{d.registry()})
-			registry.RegisterTypeDecoder(declared, forwarder{d.registry()})
+			registry.RegisterTypeEncoder(declared, base)
+			registry.RegisterTypeDecoder(declared, base)
 		case isMessage(declared):
-			registry.RegisterTypeEncoder(declared, wireCodec{d})
-			registry.RegisterTypeDecoder(declared, wireCodec{d})
+			registry.RegisterTypeEncoder(declared, wireCodec{base})
+			registry.RegisterTypeDecoder(declared, wireCodec{base})
+		case isOlderMessage(declared):
+			plain, _ := registry.LookupDecoder(plainTypes[reflect.Struct]) // a struct always has one
+			registry.RegisterTypeDecoder(declared, wireCodec{plain})
 		}
 	}
-	d.Registry = registry
-	return d
+	return registry
 }
 
 // forwarder leaves a value, with all its parts, to another registry.
@@ -122,9 +146,9 @@ func compareMessages(sent, got reflect.Value) (lost *lossError) {
 }
 
 // wireCodec stores a message as binary data. It accepts a message that lacks a required field,
-// since the handler is to get what was published. Its dialect reads one that is stored as a
-// document, as by an earlier release or from a plain struct.
-type wireCodec struct{ dialect }
+// since the handler is to get what was published. byNames reads one that is stored as a
+// document: see checkNames.
+type wireCodec struct{ byNames bson.ValueDecoder }
 
 func (wireCodec) EncodeValue(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) (err error) {
 	defer recoverMessage(v.Type(), &err)
@@ -132,53 +156,32 @@ func (wireCodec) EncodeValue(_ bson.EncodeContext, w bson.ValueWriter, v reflect
 	if err := checkMessage(message.ProtoReflect(), 1); err != nil {
 		return err
 	}
-	wire, err := proto.MarshalOptions{AllowPartial: true, Deterministic: true}.Marshal(message)
+	wire, err := marshalMessage(message)
 	if err != nil {
 		return err
 	}
 	return w.WriteBinary(wire)
 }
 
-func (c wireCodec) DecodeValue(context bson.DecodeContext, r bson.ValueReader, v reflect.Value) (err error) {
-	defer recoverMessage(v.Type(), &err)
-	var stored bson.RawValue
-	if err := (forwarder{c.registry()}).DecodeValue(context, r, reflect.ValueOf(&stored).Elem()); err != nil {
-		return err
-	}
-	if stored.Type == bson.TypeEmbeddedDocument {
-		return c.decodeByNames(stored.Document(), messageOf(v))
-	}
-	_, wire, ok := stored.BinaryOK()
-	if !ok && stored.Type != bson.TypeNull {
-		return fmt.Errorf("cannot decode %v into the protobuf message %v", stored.Type, v.Type())
-	}
-	if err := (proto.UnmarshalOptions{AllowPartial: true}).Unmarshal(wire, messageOf(v)); err != nil {
-		return err
-	}
-	if err := checkMessage(messageOf(v).ProtoReflect(), 1); err != nil {
-		return err
-	}
-	return checkWidths(wire, messageOf(v).ProtoReflect().Descriptor())
+func marshalMessage(message proto.Message) ([]byte, error) {
+	return proto.MarshalOptions{AllowPartial: true, Deterministic: true}.Marshal(message)
 }
 
-// decodeByNames fails if the document has a value that no field of the message has taken.
-func (d dialect) decodeByNames(document bson.Raw, message proto.Message) error {
-	if err := d.decodeInto(message, document); err != nil {
-		return err
-	}
-	taken := map[string]bool{}
-	for path := range d.leavesOf(message) {
-		taken[strings.ToLower(path)] = true // the decoder also finds a name in lower case
-	}
-	zeros := slices.Collect(maps.Values(dialect{}.leavesOf(bson.A{nil, false, 0, 0.0, "", []byte{}})))
-	stored := dialect{}.leavesOf(document)
-	for _, path := range slices.Sorted(maps.Keys(stored)) {
-		if !taken[strings.ToLower(path)] && !slices.Contains(zeros, stored[path]) {
-			return fmt.Errorf("the message is stored by the names of its fields, and %T has no exported field for %s; "+
-				"handle the event with the type that has published it", message, strings.TrimPrefix(path, ".data."))
+func (c wireCodec) DecodeValue(context bson.DecodeContext, r bson.ValueReader, v reflect.Value) (err error) {
+	defer recoverMessage(v.Type(), &err)
+	switch r.Type() {
+	case bson.TypeEmbeddedDocument:
+		return c.byNames.DecodeValue(context, r, v)
+	case bson.TypeNull:
+		return r.ReadNull()
+	case bson.TypeBinary:
+		wire, _, err := r.ReadBinary()
+		if err != nil {
+			return err
 		}
+		return proto.UnmarshalOptions{AllowPartial: true}.Unmarshal(wire, messageOf(v))
 	}
-	return nil
+	return fmt.Errorf("cannot decode %v into the protobuf message %v", r.Type(), v.Type())
 }
 
 // recoverMessage turns a panic into an error. The zero value of a dynamic message panics, since it

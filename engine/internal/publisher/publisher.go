@@ -72,6 +72,7 @@ func (p *Publisher) newEvent(topic string, message Message) lifecycle.NewEvent {
 	event := lifecycle.NewEvent{
 		ID: p.eventID(topic, message.Key), Topic: topic, Data: message.Data, Headers: message.Headers,
 		Encoding: string(message.Format.Encoding), Registry: message.Format.Registry, Uncoded: message.Format.Uncoded,
+		Protobuf: message.Format.Protobuf, Omitted: message.Format.Omitted,
 		CreatedAt: bson.NewDateTimeFromTime(p.Host.Now()), Delay: message.Delay, OrderingKey: message.OrderingKey,
 	}
 	if p.EventRetention > 0 {
