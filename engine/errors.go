@@ -116,12 +116,18 @@ type BlockedError struct {
 	Topic, EventID string
 	Failures       int
 	LastError      string
-	RetryAt        time.Time // by the database's clock
+	// RetryAt is by the database's clock. It is zero if the engine has given up, as after three
+	// default timeouts, and the event waits until an operator retries or skips it.
+	RetryAt time.Time
 }
 
 func (e *BlockedError) Error() string {
-	return fmt.Sprintf("fencepost: ordered topic %s is blocked by event %s, whose attempt %d has failed and is retried at %s: %s",
-		e.Topic, e.EventID, e.Failures, e.RetryAt.UTC().Format(time.RFC3339), e.LastError)
+	next := "is retried at " + e.RetryAt.UTC().Format(time.RFC3339)
+	if e.RetryAt.IsZero() {
+		next = "which waits to be retried or skipped"
+	}
+	return fmt.Sprintf("fencepost: ordered topic %s is blocked by event %s, whose attempt %d has failed and %s: %s",
+		e.Topic, e.EventID, e.Failures, next, e.LastError)
 }
 
 // StuckError reports that a topic stands still: a handler hangs, handlers only fail, a delayed

@@ -54,7 +54,7 @@ func (e *Engine) checkGuardRetention(ctx context.Context, event lifecycle.Event,
 			Point: protocol.HistoryFind, Kind: store.Find, Collection: e.process.Commands.History,
 			Filter: bson.D{is("eventId", event.ID), is("consumerGroup", bson.D{is("$in", groups)})},
 			Projection: append(bson.D{is("now", "$$NOW")}, lifecycle.Ascending(
-				"deliveryId", "attempt", "status", "createdAt", "startedAt", "snoozes", "error",
+				"deliveryId", "attempt", "status", "createdAt", "startedAt", "snoozes", "error", "actions",
 				lifecycle.RetriedAfter, lifecycle.GuardedAt, lifecycle.TrackedSnoozes)...),
 		})
 	})
@@ -64,8 +64,9 @@ func (e *Engine) checkGuardRetention(ctx context.Context, event lifecycle.Event,
 	if !ranBefore(reply.Documents, event, running, retention) {
 		return nil
 	}
-	return Permanent(fmt.Errorf("%w: event %s has run more than %v ago, so its guard cannot tell whether it had its effect; "+
-		"check that, and retry the delivery to run it anyway", attempt.ErrTooOld, event.ID, retention))
+	err = fmt.Errorf("%w: event %s has run more than %v ago, so its guard cannot tell whether it had its effect; "+
+		"check that, and retry the delivery to run it anyway", attempt.ErrTooOld, event.ID, retention)
+	return executor.WithAdvice(err, lifecycle.Advice{GiveUp: true})
 }
 
 // ranBefore reports whether a handler may have run for the event more than retention ago. An
@@ -78,6 +79,9 @@ func ranBefore(history []bson.D, event lifecycle.Event, running lifecycle.Attemp
 		now, _ = document.Get(stored, "now").(bson.DateTime)
 		a := lifecycle.DecodeAttempt(stored)
 		if a.DeliveryID == running.DeliveryID {
+			if document.Has(stored, "actions") { // an operator has ended its wait: see Policy.GiveUp
+				a.RetriedAfter = a.Number - 1
+			}
 			own = append(own, a)
 		}
 		if at := firstRecord(stored, a); at != 0 {

@@ -19,23 +19,18 @@ import (
 // Health returns nil if the engine does its work. It fails for the reasons of [Engine.Ready], and
 // for each subscribed topic with a lane that is stuck. A lane is what runs in order: an ordered
 // topic, one ordering key, or one event of an unordered topic. It is stuck if work in it is due and
-// its head has not moved for a minute, or for three poll intervals if that is longer:
+// nothing in it has finished for a minute, or for three poll intervals if that is longer. Failures
+// and snoozes finish nothing. Health also fails if a topic's attempts have failed for that long,
+// and none of its events has succeeded, been skipped or been dismissed since.
 //
-//   - No worker takes the head, and no attempt of the topic ends.
-//   - The head keeps failing: its failures and their backoff take that long. Or it has failed for
-//     good and holds its key. An event of an unordered topic counts only while no later one has
-//     succeeded.
-//   - Due events wait for a handler, for a minute beyond the Timeout if the group has set one. With
-//     NoTimeout that is 31 minutes. If nothing waits, a handler counts once it has ignored its
-//     timeout for a minute.
-//   - Due events wait behind a delayed or snoozed head that is not due for another minute.
+// A running handler gets that minute beyond the Timeout that the group has set, and with NoTimeout
+// beyond 30 minutes. If nothing waits for it, it counts only once it has ignored its timeout. Work
+// that is not due, a backlog that moves and a paused topic are not stuck.
 //
-// Work that is not due, a backlog that moves and a paused topic are not stuck. In a backlog, Health
-// looks at the hundred lanes that have waited longest, and at the oldest handlers and retries.
-//
-// The error is a [*BlockedError] if an ordered topic's head keeps failing, and otherwise a
-// [*StuckError]. Alert on Health; it sends a few small queries for each topic. For a readiness
-// probe use Ready: a topic stands still in all replicas at once.
+// The error is a [*BlockedError] if an ordered topic's head keeps failing or waits for an
+// operator, and otherwise a [*StuckError]. Alert on Health. It sends a few small queries for each
+// topic, but in a backlog that is ordered by key it reads every key whose head is not due. For a
+// readiness probe use Ready: a topic stands still in all replicas at once.
 func (e *Engine) Health(ctx context.Context) (err error) {
 	e.process.Host.Enter(func() {
 		err = e.ready(ctx)
@@ -111,16 +106,19 @@ func (e *Engine) stuckTopics(ctx context.Context) (all error) {
 		return e.process.Run(ctx, query)
 	}
 	for _, topic := range e.topics.Subscribed() {
-		found, err := inspect.CheckTopic(read, e.process.Commands, topic.Name, topic.Policy.ByKey)
+		found, err := inspect.CheckTopic(read, e.process.Commands, topic.Name, topic.Policy.ByKey, e.workerHints.HasIdle())
+		failed := found.Head.LastFailure()
 		switch {
 		case err != nil:
 			return errors.Join(all, err)
-		case found.Cause == inspect.Failing && topic.Policy.Ordered:
-			failed := found.Head.LastFailure()
-			all = errors.Join(all, &BlockedError{
-				Topic: topic.Name, EventID: failed.EventID, Failures: int(failed.Number),
-				LastError: document.Text(failed.Error, "message"), RetryAt: found.Head.Last.DueAt.Time(),
-			})
+		case (found.Cause == inspect.Failing || found.Cause == inspect.HeldHead) && topic.Policy.Ordered && found.Head.ID != "":
+			blocked := &BlockedError{
+				Topic: topic.Name, EventID: failed.EventID, Failures: int(failed.Number), LastError: document.Text(failed.Error, "message"),
+			}
+			if found.Cause == inspect.Failing {
+				blocked.RetryAt = found.Head.Last.DueAt.Time()
+			}
+			all = errors.Join(all, blocked)
 		case found.Reason != "":
 			all = errors.Join(all, &StuckError{
 				Topic: topic.Name, Reason: found.Reason, HeldKeys: found.HeldKeys,

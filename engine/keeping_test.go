@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
@@ -49,6 +51,47 @@ func TestAnOldReplicaDoesNotBringExpireUnfinishedBack(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestNoLossOutlivesTheReplicasThatAskedForIt(t *testing.T) {
+	failing := func(context.Context, engine.Event[string]) error {
+		return engine.Permanent(errors.New("unknown account"))
+	}
+	for _, restarts := range []bool{true, false} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			options := quietly("billing")
+			log := logWarnings(&options)
+			eng := s.engine(options)
+			if !restarts { // the higher version is a canary
+				s.subscribe(eng, unset, failing)
+			}
+			s.want("the error of the higher version", s.visit(expiring("billing"), 1), nil)
+			if restarts {
+				s.subscribe(eng, unset, failing)
+			}
+			s.publish(s.engine(retaining("shop")), "payment", "dismissed")
+			s.wait(time.Minute)
+			s.done(s.operator().Dismiss(s.ctx, operate.Ref{EventID: document.Text(s.find("events", nil)[1], "_id")}, onCall))
+			s.wait(40 * time.Minute)
+			s.want("events", s.count("events", nil), 2)
+			s.want("deliveries", s.count("deliveries", withStatus("error")), 2)
+			s.wantText("log", log, "the group keeps what this replica asks for")
+		})
+	}
+}
+
+func TestAHigherVersionKeepsLessOnceTheLowerOneIsGone(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		old, _ := s.join(quietly("billing"), unset)
+		eng, _ := s.join(expiring("billing"), engine.SubscribeOptions{Version: 1})
+		s.wait(10 * time.Second)
+		s.publish(eng, "a")
+		s.wait(10 * time.Minute)
+		s.want("events beside the lower version", s.count("events", nil), 1)
+		s.want("Close", old.Close(s.ctx), nil)
+		s.wait(20 * time.Minute)
+		s.want("events without it", s.count("events", nil), 0)
+	})
 }
 
 func TestExpireUnfinishedChangesOnlyWithTheVersion(t *testing.T) {

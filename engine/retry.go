@@ -20,7 +20,8 @@ func Permanent(err error) error {
 
 // RetryAfter asks for the next attempt after delay, in place of the subscription's backoff and its
 // cap. The retry counts against MaxRetries. The delay is rounded up to milliseconds, and a negative
-// one is zero. RetryAfter(nil, delay) is nil.
+// one is zero. Retries without a limit have a floor: see [NoRetryLimit]. RetryAfter(nil, delay) is
+// nil.
 //
 // If an error is wrapped by Permanent and RetryAfter several times, the outermost applies.
 func RetryAfter(err error, delay time.Duration) error {
@@ -33,6 +34,7 @@ func RetryAfter(err error, delay time.Duration) error {
 // Snooze returns an error with which a handler asks to run again after delay, without spending a
 // retry: the attempt keeps its number, and is not logged as failed. An ordered topic waits with it.
 // Nothing limits snoozes, so give up by Event.CreatedAt. The delay is rounded as in [RetryAfter].
+// From an attempt's 26th snooze on, a delay of zero counts as a second.
 //
 // With [AtMostOnce] the delivery fails instead.
 func Snooze(delay time.Duration) error {

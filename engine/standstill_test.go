@@ -150,18 +150,136 @@ func (s *fixture) failsFirstEvent(work time.Duration) engine.Handler[string] {
 	}
 }
 
-func TestOneFailingEventOfAnUnorderedTopicIsNoStandstill(t *testing.T) {
-	for _, work := range []time.Duration{0, 4 * time.Minute} {
+func TestAFailingEventOfAnUnorderedTopicCountsOnlyWhileNothingSucceeds(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		eng := s.engine(quietly("billing"))
+		s.subscribe(eng, engine.SubscribeOptions{Unordered: true, MaxRetryDelay: 10 * time.Second, MaxRetries: 100}, s.failsFirstEvent(0))
+		s.publishAll(eng, keyed("a1")...)
+		for n := range 15 {
+			s.publishAll(eng, keyed("b1")...)
+			s.wait(20 * time.Second)
+			s.wantHealthy(eng, fmt.Sprintf("after %d s beside successes", 20*n))
+		}
+		s.wait(time.Minute)
+		s.wantStuck(eng, "has only failures")
+	})
+}
+
+func TestHealthNamesFinalFailuresUntilSomethingFinishes(t *testing.T) {
+	for _, order := range []engine.SubscribeOptions{unset, concurrent} {
 		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 			eng := s.engine(quietly("billing"))
-			s.subscribe(eng, concurrent, s.failsFirstEvent(work))
-			s.publishAll(eng, keyed("a1", "b1")...)
-			for n := range 30 {
-				s.wait(20 * time.Second)
-				s.wantHealthy(eng, fmt.Sprintf("after %d s beside a handler of %v", 20*n, work))
+			s.subscribe(eng, order, func(context.Context, engine.Event[string]) error {
+				return engine.Permanent(errors.New("the key was revoked"))
+			})
+			s.publish(eng, "a")
+			s.wait(5 * time.Minute)
+			s.wantHealthy(eng, "after one failure")
+			s.publish(eng, "b")
+			s.wait(time.Second)
+			s.wantStuck(eng, "has only failures")
+			s.done(s.operator().DismissAll(s.ctx, operate.Filter{Scope: billing}, onCall))
+			s.wantHealthy(eng, "after their dismissal")
+		})
+	}
+}
+
+func TestHealthNamesASnoozingHeadOnlyIfAnotherEventWaits(t *testing.T) {
+	for _, order := range []engine.SubscribeOptions{unset, keyOrdered} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			eng := s.engine(quietly("billing"))
+			s.subscribe(eng, order, func(context.Context, engine.Event[string]) error { return engine.Snooze(30 * time.Second) })
+			ids := s.publishAll(eng, keyed("a1")...)
+			s.wait(5 * time.Minute)
+			s.wantHealthy(eng, "with nothing behind it")
+			s.publishAll(eng, keyed("a2")...)
+			s.wait(70 * time.Second)
+			s.wantStuck(eng, "by event "+ids[0]+", which has snoozed")
+		})
+	}
+}
+
+func TestABacklogWhoseEventsSnoozeBrieflyIsHealthy(t *testing.T) {
+	for _, order := range []engine.SubscribeOptions{unset, keyOrdered} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			eng, calls := s.engine(quietly("billing")), 0
+			s.subscribe(eng, order, func(context.Context, engine.Event[string]) error {
+				calls++
+				if calls%2 == 1 {
+					return engine.Snooze(20 * time.Second)
+				}
+				return nil
+			})
+			s.publishAll(eng, make([]engine.Message[string], 20)...)
+			for range 20 {
+				s.wait(15 * time.Second)
+				s.wantHealthy(eng, "in the backlog")
 			}
 		})
 	}
+}
+
+func TestHarmlessKeysHideNoStuckOne(t *testing.T) {
+	type handler = func(context.Context, engine.Event[string]) error
+	declined := errors.New("declined")
+	snoozes := func(context.Context, engine.Event[string]) error { return engine.Snooze(time.Hour) }
+	failsAndSnoozes := func(ctx context.Context, event engine.Event[string]) error {
+		if event.Attempt == 1 {
+			return declined
+		}
+		return snoozes(ctx, event)
+	}
+	for cause, head := range map[string]handler{
+		"has a handler that has run for": func(ctx context.Context, _ engine.Event[string]) error { return sim.Sleep(ctx, 10*time.Minute) },
+		"which has snoozed":              func(context.Context, engine.Event[string]) error { return engine.Snooze(20 * time.Second) },
+		"which is due at":                snoozes,
+		"has failed":                     func(context.Context, engine.Event[string]) error { return declined },
+	} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			eng := s.engine(quietly("billing"))
+			s.subscribe(eng, keyOrdered, func(ctx context.Context, event engine.Event[string]) error {
+				switch event.Data {
+				case "harmless":
+					return failsAndSnoozes(ctx, event)
+				case "a1":
+					return head(ctx, event)
+				}
+				return nil
+			})
+			var transfers []engine.Message[string]
+			for key := range 150 {
+				transfers = append(transfers, engine.Message[string]{Data: "harmless", OrderingKey: fmt.Sprint(key)})
+			}
+			s.publishAll(eng, transfers...)
+			s.wait(10 * time.Second)
+			s.publishAll(eng, keyed("b1")...)
+			s.wait(2 * time.Minute)
+			s.wantHealthy(eng, "with lone heads that snooze")
+			ids := s.publishAll(eng, keyed("a1", "a2")...)
+			s.wait(90 * time.Second)
+			s.wantText("Health", s.wantStuck(eng, cause), ids[0])
+		})
+	}
+}
+
+func TestHealthNamesTheTopicThatHasAllWorkers(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		options := quietly("billing")
+		options.Workers = 1
+		eng, _ := s.join(options, concurrent)
+		exports := engine.NewTopic[string]("export")
+		_, err := exports.Subscribe(s.ctx, eng, concurrent, s.calls().handler(10*time.Minute))
+		s.want("Subscribe", err, nil)
+		_, err = exports.Publish(s.ctx, eng, "all")
+		s.want("Publish", err, nil)
+		s.wait(5 * time.Second)
+		s.publish(eng, "mail")
+		s.wait(2 * time.Minute)
+		s.wantText("Health", eng.Health(s.ctx), "topic jobs gets no worker, while a handler of topic export has run for 2m")
+		cause, _, err := s.operator().Standstill(s.ctx, billing)
+		s.want("the cause in status", cause, operate.NoWorker)
+		s.want("its error", err, nil)
+	})
 }
 
 // A key with a long queue has the oldest work, and moves.

@@ -56,7 +56,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 			Handler: e.withGuardLimits(timeout, untyped(e, handler)),
 		})
 		if err == nil {
-			s.options.adopt(s.topic.Policy.InForce())
+			s.options.adopt(s.topic.RetryPolicy())
 			e.poller.PollNow() // for events, and for what crashes left behind
 		}
 	})

@@ -42,7 +42,7 @@ const (
 const NoRetries = -1
 
 // NoRetryLimit, as MaxRetries, retries until the event succeeds or an operator skips it. From the
-// 26th retry on, the backoff is at least a second.
+// 26th retry on, the wait is at least a second, also with [RetryAfter].
 const NoRetryLimit = lifecycle.NoRetryLimit
 
 // NoDelay, as RetryDelay, retries at once.
@@ -65,6 +65,12 @@ type SubscribeOptions struct {
 	// options is refused. Unordered, OrderByKey and Delivery cannot change, since attempts may be
 	// running under the old rule: see Replaces. A shorter Options.EventRetention needs a higher
 	// version too.
+	//
+	// So that a deploy can be rolled back, a lower version adopts no option that loses: neither
+	// Options.ExpireUnfinished, nor a shorter retention, nor a MaxRetries that lets an ordered
+	// topic pass a failure. The first two apply again within 15 minutes of its last replica's end,
+	// if one of the higher version runs.
+	//
 	// Default 0, at most 1,000,000,000.
 	Version int
 	// Unordered lets the topic's events run concurrently. By default they run one at a time, in the
@@ -105,8 +111,9 @@ type SubscribeOptions struct {
 	// context has no deadline, so its Err is context.Canceled: test context.Cause. Default
 	// 30 minutes; NoTimeout for none.
 	//
-	// If it is not set, the third timeout in a row fails the delivery, unless the retries have no
-	// limit: a handler that needs longer would only repeat its work. Any value that you set, even
+	// If it is not set, the engine gives up at the third timeout in a row: a handler that needs
+	// longer would only repeat its work. The delivery fails. With NoRetryLimit, an ordered topic
+	// waits for an operator instead, and other topics go on retrying. Any value that you set, even
 	// 30 minutes, makes a timeout an ordinary failure, and tells Engine.Health that events may
 	// wait that long for a handler.
 	//

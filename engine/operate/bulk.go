@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/internal/protocol/sizes"
 )
 
@@ -72,17 +75,58 @@ func (c *Client) runAllNow(ctx context.Context, f Filter, request Request) (r Re
 			if err != nil {
 				return err
 			}
-			r.Changed += one.Changed
-			r.Unchanged += one.Unchanged
-			for _, warning := range one.Warnings {
-				if !slices.Contains(r.Warnings, warning) {
-					r.Warnings = append(r.Warnings, warning)
-				}
-			}
+			r.add(one)
 		}
 		return nil
 	})
 	return r, err
+}
+
+// releaseHeld ends the wait of the ordered heads that match, and on which the engine has given up.
+// They are failures in all but their state: see lifecycle.Policy.GiveUp.
+func (c *Client) releaseHeld(ctx context.Context, f Filter, request Request, r *Result) error {
+	all, err := c.subscriptionsIn(ctx, f.Scope)
+	if err != nil {
+		return err
+	}
+	f.State, f.Until = Retrying, r.Until
+	for _, s := range slices.DeleteFunc(all, func(s subscription) bool { return !s.Ordered }) {
+		found, err := c.scanIndex(ctx, s, f, position{}, c.sizes.Of(sizes.RetryBatch, actionBatch)) // only heads have retries
+		if err == nil {
+			found, err = c.matchErrors(ctx, f, found)
+		}
+		if err != nil {
+			return err
+		}
+		batch, err := c.load(ctx, f, found)
+		if err != nil {
+			return err
+		}
+		for _, d := range slices.DeleteFunc(batch, func(d storedDelivery) bool { return !d.isHeld() }) {
+			r.Selection += d.checksum()
+			one, err := c.runNow(ctx, s, d, request)
+			if err != nil {
+				return err
+			}
+			r.add(one)
+		}
+	}
+	return nil
+}
+
+func (d storedDelivery) isHeld() bool {
+	return lifecycle.IsHeldUntil(bson.NewDateTimeFromTime(d.summary().DueAt), bson.NewDateTimeFromTime(d.Now))
+}
+
+// add counts the result of an action on one delivery.
+func (r *Result) add(one Result) {
+	r.Changed += one.Changed
+	r.Unchanged += one.Unchanged
+	for _, warning := range one.Warnings {
+		if !slices.Contains(r.Warnings, warning) {
+			r.Warnings = append(r.Warnings, warning)
+		}
+	}
 }
 
 // checksum identifies one failure of the delivery.

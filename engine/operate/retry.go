@@ -85,12 +85,14 @@ func (d storedDelivery) ranNow() bool {
 // RetryAll retries the deliveries that match, oldest first. Filter.Until defaults to now. Pass the
 // [Result.Until] of a dry run or of an interrupted call, to leave out what has failed since.
 //
-// With the state Retrying, it ends the wait of those that are not due yet.
+// With the state Retrying, it ends the wait of those that are not due yet. With the state Failed,
+// it does that for the ordered heads that wait for an operator: see [HeldHead].
 func (c *Client) RetryAll(ctx context.Context, f Filter, request Request) (r Result, err error) {
 	f, err = f.withDefaults()
 	if err := cmp.Or(err, c.checkAction(ctx, request)); err != nil {
 		return r, err
 	}
+	unfenced := c
 	switch {
 	case request.Revision != "":
 		return r, errRevisionOfMany
@@ -105,6 +107,9 @@ func (c *Client) RetryAll(ctx context.Context, f Filter, request Request) (r Res
 	err = c.inBatches(ctx, f, &r, c.warnOfRetry, func(s subscription, batch []storedDelivery) error {
 		return c.retry(ctx, s, batch, request, &r)
 	})
+	if err == nil && f.State == Failed {
+		err = unfenced.releaseHeld(ctx, f, request, &r)
+	}
 	return r, err
 }
 

@@ -17,9 +17,11 @@ type Cause string
 
 const (
 	NoReplica    Cause = "no-replica"     // no worker takes the work that is due
+	NoWorker     Cause = "no-worker"      // the same, while another topic has long handlers
 	ClockSetBack Cause = "clock-set-back" // it waits for a date of a clock that was ahead
 	Unrecorded   Cause = "unrecorded"     // the write that follows a success is missing
 	HeldKey      Cause = "held-key"       // a failed delivery holds its ordering key
+	HeldHead     Cause = "held-head"      // the engine has given up on an event, which waits to be retried or skipped
 	Failing      Cause = "failing"        // an event fails again and again
 	SlowHandler  Cause = "slow-handler"   // a handler runs too long
 	Delayed      Cause = "delayed"        // due work waits behind an event that is not due
@@ -28,6 +30,7 @@ const (
 var causes = map[inspect.Cause]Cause{
 	inspect.NoReplica: NoReplica, inspect.ClockSetBack: ClockSetBack, inspect.Unrecorded: Unrecorded,
 	inspect.HeldKey: HeldKey, inspect.Failing: Failing, inspect.SlowHandler: SlowHandler, inspect.Delayed: Delayed,
+	inspect.NoWorker: NoWorker, inspect.HeldHead: HeldHead,
 }
 
 // Standstill returns the [TopicStatus.Cause] and [TopicStatus.Stuck] of one subscription, without
@@ -42,7 +45,7 @@ func (c *Client) Standstill(ctx context.Context, scope Scope) (cause Cause, stuc
 }
 
 func (c *Client) checkTopic(ctx context.Context, s subscription) (inspect.Standstill, error) {
-	return inspect.CheckTopic(c.reader(ctx), c.commandsOf(s.Group), s.Topic, s.byKey())
+	return inspect.CheckTopic(c.reader(ctx), c.commandsOf(s.Group), s.Topic, s.byKey(), false)
 }
 
 // addStandstill completes a status that has its counts.
@@ -53,10 +56,10 @@ func (c *Client) addStandstill(ctx context.Context, s subscription, t *TopicStat
 	}
 	t.Cause = causes[found.Cause]
 	t.Stuck = found.Reason
-	if t.Cause != NoReplica {
+	if t.Cause != NoReplica && t.Cause != NoWorker {
 		t.StuckEvent = cmp.Or(found.Head.EventID, found.Head.Last.EventID)
 	}
-	if t.Head != "" && (t.Cause == Failing || (t.Blocked() && t.Retrying > 0)) {
+	if t.Head != "" && (t.Cause == Failing || t.Cause == HeldHead || (t.Blocked() && t.Retrying > 0)) {
 		head, _, err := c.resolve(ctx, Ref{Group: t.Group, EventID: t.Head}, summaryAttempts)
 		if err != nil && !errors.Is(err, ErrNotFound) { // it may have ended, and been deleted
 			return err

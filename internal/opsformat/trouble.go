@@ -19,6 +19,10 @@ func Trouble(t operate.TopicStatus) string {
 		return "is paused"
 	case t.Cause == operate.NoReplica:
 		return t.Stuck
+	case t.Cause == operate.NoWorker:
+		return "gets no worker"
+	case t.Cause == operate.HeldHead:
+		return "waits for an operator"
 	case t.Cause == operate.ClockSetBack:
 		return "waits after a clock change"
 	case t.Cause == operate.Unrecorded:
@@ -29,7 +33,7 @@ func Trouble(t operate.TopicStatus) string {
 		return "has a delayed key"
 	case t.Cause == operate.Delayed:
 		return blockedByDelay
-	case t.Cause == operate.Failing && t.Ordered:
+	case t.Cause == operate.Failing && t.Ordered && t.Retrying > 0:
 		return blockedByRetry
 	case t.Cause == operate.Failing && t.ByKey:
 		return "has a failing key"

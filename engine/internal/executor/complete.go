@@ -35,14 +35,26 @@ func (x *execution) record(o outcome) error {
 
 // fail records the failure, then creates the retry or ends the delivery.
 func (x *execution) fail(why lifecycle.Failure) error {
-	if why.Advice.Futile || (why.Code == lifecycle.CodeHandlerTimeout && x.topic.DefaultTimeout) {
-		why.Advice.Permanent = why.Advice.Permanent || (x.topic.Policy.MayGiveUp() && x.hasRecurred(why))
+	if policy := x.topic.RetryPolicy(); x.givesUp(why, policy) {
+		why.Advice = policy.GiveUp()
 	}
 	ended, err := x.complete(&why)
 	if err == nil {
 		_, err = x.maintenance.AfterFailure(x.Context, x.delivery, ended)
 	}
 	return err
+}
+
+// givesUp reports whether the engine stops retrying, although the handler has not asked for that.
+func (x *execution) givesUp(why lifecycle.Failure, policy lifecycle.Policy) bool {
+	isFutile := why.Advice.Futile || (why.Code == lifecycle.CodeHandlerTimeout && x.topic.DefaultTimeout)
+	switch {
+	case why.Advice.Permanent:
+		return false
+	case isFutile && (policy.Ordered || policy.MayGiveUp()): // otherwise the user has set NoRetryLimit
+		return x.hasRecurred(why)
+	}
+	return why.Advice.GiveUp
 }
 
 // hasRecurred reports whether the two attempts before this one have failed in the same way.
@@ -131,9 +143,13 @@ func (x *execution) releaseStarted(send lease.ReleaseFunc) error {
 }
 
 func (x *execution) snooze(advice lifecycle.Advice) lease.ReleaseFunc {
+	delay := advice.Delay
+	if delay == 0 { // as from a missing Retry-After; any other delay is the handler's choice
+		delay = lifecycle.EndlessDelay(0, x.attempt.Snoozes)
+	}
 	return func(ctx context.Context) (held bool, err error) {
-		reply, err := x.Run(ctx, x.Commands.Snooze(x.held(), advice.Delay, advice.Guarded))
-		x.pollerHints.RetryDueIn(advice.Delay, x.topic) // it may be applied even after an error
+		reply, err := x.Run(ctx, x.Commands.Snooze(x.held(), delay, advice.Guarded))
+		x.pollerHints.RetryDueIn(delay, x.topic) // it may be applied even after an error
 		return reply.Matched > 0, err
 	}
 }

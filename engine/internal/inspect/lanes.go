@@ -3,6 +3,7 @@ package inspect
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -23,49 +24,30 @@ func (l lane) blocked() string {
 	return "is blocked"
 }
 
-// findLanes returns the lanes that may be stuck: those with the work that has been due longest, and
-// those of the oldest handlers, retries and unclaimed attempts.
-func (t *check) findLanes() (lanes []lane, err error) {
+// judgeLanes judges the lanes that may be stuck: those with the work that has been due longest, and
+// those of the oldest handlers, retries and unclaimed attempts. Usually those are all. Otherwise
+// harmless lanes could hide a stuck one, so it searches the others too.
+func (t *check) judgeLanes() error {
 	if t.Head.ID == "" {
-		return nil, nil
+		return nil
 	}
-	overdue, err := t.findOverdue()
+	overdue, err := t.deliveries(t.commands.Overdue(t.Topic, t.oldFrom()))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	heads, err := t.findHeads(overdue)
-	if err != nil || len(heads) == 0 {
-		return nil, err
+	if err != nil {
+		return err
 	}
-	reply, err := t.read(t.commands.FindHeads(heads))
-	for _, head := range lifecycle.Map(reply.Documents, lifecycle.DecodeHead) {
-		lanes = append(lanes, lane{head, slices.ContainsFunc(overdue, func(d lifecycle.Delivery) bool {
+	err = t.judgeHeads(heads, func(head lifecycle.Head) bool {
+		return slices.ContainsFunc(overdue, func(d lifecycle.Delivery) bool {
 			return d.ID != head.ID && (t.Policy.Ordered || (d.Key.Ordered && d.Key == head.Key))
-		})})
+		})
+	})
+	if err != nil || t.Policy.Ordered {
+		return err
 	}
-	return lanes, err
-}
-
-// maxOverdueQueries bounds the search for overdue deliveries behind keys with long queues.
-const maxOverdueQueries = 10
-
-// findOverdue returns the oldest deliveries that have been due for the whole patience. A few busy
-// keys can fill the result, so it asks again without the keys that it has seen.
-func (t *check) findOverdue() (all []lifecycle.Delivery, err error) {
-	var keys []string
-	for range maxOverdueQueries {
-		page, err := t.deliveries(t.commands.Overdue(t.Topic, lifecycle.After(t.Now, -t.patience), keys))
-		all = append(all, page...)
-		for _, delivery := range page {
-			if !slices.Contains(keys, delivery.Key.Name) {
-				keys = append(keys, delivery.Key.Name)
-			}
-		}
-		if !t.Policy.ByKey || len(page) < lifecycle.MaxSuspects || len(keys) >= lifecycle.MaxSuspects {
-			return all, err
-		}
-	}
-	return all, nil
+	return t.judgeOthers(len(overdue) >= lifecycle.MaxSuspects)
 }
 
 // findHeads returns the IDs of the deliveries that head those lanes.
@@ -73,22 +55,63 @@ func (t *check) findHeads(overdue []lifecycle.Delivery) (ids []string, err error
 	if t.Policy.Ordered {
 		return []string{t.Head.ID}, nil
 	}
-	for _, attempt := range slices.Concat(t.Leased, t.Retries, []lifecycle.Attempt{t.Next}) {
+	for _, attempt := range slices.Concat(t.Leased, t.Retries, []lifecycle.Attempt{t.Next, t.Held, t.Ended}) {
 		if attempt.ID != "" {
 			ids = append(ids, attempt.DeliveryID)
 		}
 	}
-	switch {
-	case !t.Policy.ByKey:
-		tried, err := t.deliveries(t.commands.FirstTried(t.Topic, t.Furthest.OrderKey))
-		return append(ids, lifecycle.DeliveryIDs(append(overdue, tried...))...), err
-	case len(overdue) > 0:
-		query := t.commands.HeadsOf(overdue)
-		query.Point = protocol.HealthCheck
-		reply, err := t.read(query)
-		return append(ids, lifecycle.DeliveryIDs(lifecycle.DecodeHeads(reply.Documents).Pending)...), err
+	if !t.Policy.ByKey || len(overdue) == 0 {
+		return append(ids, lifecycle.DeliveryIDs(overdue)...), nil
 	}
-	return ids, nil
+	query := t.commands.HeadsOf(overdue)
+	query.Point = protocol.HealthCheck
+	reply, err := t.read(query)
+	return append(ids, lifecycle.DeliveryIDs(lifecycle.DecodeHeads(reply.Documents).Pending)...), err
+}
+
+// justDue is for how long a snoozed attempt that is due still counts as postponed, and not as part
+// of the backlog.
+const justDue = 10 * time.Second
+
+// judgeOthers searches the lanes beyond the oldest, until it has found one that is stuck.
+func (t *check) judgeOthers(hasMoreOverdue bool) error {
+	searches := []struct {
+		isNeeded, holdsUp bool
+		query             store.Command
+	}{
+		{isNeeded: hasMoreOverdue, query: t.commands.LastEnded(t.Topic, t.oldFrom())}, // it shows a refused write
+		{isNeeded: len(t.Retries) == lifecycle.MaxSuspects, query: t.commands.LastingRetries(t.Topic, t.oldFrom(), t.patience)},
+		{
+			isNeeded: hasMoreOverdue && t.Policy.ByKey, holdsUp: true,
+			query: t.commands.HoldingUpKeys(t.Topic, t.oldFrom(), lifecycle.After(t.Now, -justDue)),
+		},
+	}
+	for _, search := range searches {
+		if !search.isNeeded || t.result.Cause != Moving {
+			continue
+		}
+		reply, err := t.read(search.query)
+		if err != nil {
+			return err
+		}
+		heads := lifecycle.Map(lifecycle.DecodeAttempts(reply.Documents), func(a lifecycle.Attempt) string { return a.DeliveryID })
+		if err := t.judgeHeads(heads, func(lifecycle.Head) bool { return search.holdsUp }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// judgeHeads judges the lanes of those deliveries that are still pending.
+func (t *check) judgeHeads(ids []string, holdsUp func(lifecycle.Head) bool) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	reply, err := t.read(t.commands.FindHeads(ids))
+	for _, head := range lifecycle.Map(reply.Documents, lifecycle.DecodeHead) {
+		t.judge(lane{head, holdsUp(head)})
+	}
+	return err
 }
 
 func (t *check) deliveries(query store.Command) ([]lifecycle.Delivery, error) {

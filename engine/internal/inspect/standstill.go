@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,7 +14,7 @@ import (
 )
 
 // A lane is what runs in order: an ordered topic, one key, or one event of an unordered topic. It
-// is stuck if work in it is due and its head has not moved for a minute, or for three poll
+// is stuck if work in it is due and nothing in it has finished for a minute, or for three poll
 // intervals if that is longer. Replicas do not register anywhere, so that is inferred from stored
 // dates. lanes.go finds the lanes that may be stuck, and this file judges them.
 
@@ -25,9 +26,11 @@ type Cause int
 const (
 	Moving       Cause = iota
 	NoReplica          // no worker takes the work that is due
+	NoWorker           // the same, while another topic has long handlers
 	ClockSetBack       // it waits for a date of a clock that was ahead
 	Unrecorded         // the write that follows a success is missing
 	HeldKey            // a delivery has failed for good
+	HeldHead           // the engine has given up, and the head waits for an operator
 	Failing            // the head fails again and again
 	SlowHandler
 	Delayed // due work waits behind a head that is not due
@@ -39,15 +42,15 @@ type Standstill struct {
 	// Reason says why the topic stands still, in words that can follow its name. It is empty if the
 	// topic makes progress, has no work, or is paused.
 	Reason string
-	// Head is that of the stuck lane, unless the cause is HeldKey or an undiscovered event.
+	// Head is that of the stuck lane. It is zero if no pending delivery is to blame.
 	Head lifecycle.Head
 	// HeldKeys are some of the ordering keys that a failed delivery holds, however briefly.
 	HeldKeys []string
 }
 
 // CheckTopic reports why a group's work on a topic stands still. The result is zero if the group
-// has no subscription to it.
-func CheckTopic(read Read, c *lifecycle.Commands, topic string, byKey bool) (Standstill, error) {
+// has no subscription to it. hasFreeWorker says that the caller knows of a worker for the topic.
+func CheckTopic(read Read, c *lifecycle.Commands, topic string, byKey, hasFreeWorker bool) (Standstill, error) {
 	reply, err := read(c.FindProgress(topic, byKey))
 	if len(reply.Documents) == 0 {
 		return Standstill{}, err
@@ -69,12 +72,15 @@ func CheckTopic(read Read, c *lifecycle.Commands, topic string, byKey bool) (Sta
 	if !t.isOld(t.ResumedAt) {
 		return t.result, nil
 	}
-	lanes, err := t.findLanes()
-	for _, l := range lanes {
-		t.judge(l)
+	err = t.judgeLanes()
+	if err == nil && t.result.Cause == Moving {
+		err = t.judgeFailures()
 	}
 	if err == nil && t.isSilent() && !t.hasHandler() {
 		err = t.judgeDiscovery()
+	}
+	if err == nil && t.result.Cause == NoReplica && !hasFreeWorker {
+		err = t.blameOtherTopic()
 	}
 	return t.result, err
 }
@@ -85,6 +91,7 @@ type check struct {
 	commands *lifecycle.Commands
 	patience time.Duration
 	result   Standstill
+	latest   lane // that of Ended, if its delivery is pending
 }
 
 func (t *check) report(cause Cause, head lifecycle.Head, format string, values ...any) {
@@ -99,6 +106,9 @@ func (t *check) since(date bson.DateTime) time.Duration { return t.Now.Time().Su
 // ahead, which is from before the clock was set back, and says nothing of the present.
 func (t *check) isOld(date bson.DateTime) bool { return t.since(date).Abs() >= t.patience }
 
+// oldFrom is the latest date that is old.
+func (t *check) oldFrom() bson.DateTime { return lifecycle.After(t.Now, -t.patience) }
+
 // isSilent reports whether no attempt of the topic has ended lately.
 func (t *check) isSilent() bool { return t.isOld(t.Ended.EndedAt) }
 
@@ -112,6 +122,9 @@ const noReplica = "has no replica at work"
 
 // judge reports the lane if it is stuck.
 func (t *check) judge(l lane) {
+	if l.ID == t.Ended.DeliveryID {
+		t.latest = l
+	}
 	last, hasAttempt := l.Last, l.Last.Number > l.RetriedAfter
 	isClaimable := hasAttempt && last.Status == lifecycle.Pending && last.LockToken == ""
 	switch {
@@ -140,10 +153,15 @@ func (t *check) judge(l lane) {
 		} else {
 			t.judgeHandler(lifecycle.Head{Last: t.Leased[running]}, true)
 		}
-	case t.since(last.DueAt) <= -t.patience && l.holdsUp && (last.Snoozed || last.Number == 1):
+	case last.IsHeld(t.Now):
+		if t.isOld(last.CreatedAt) {
+			failure := document.Text(l.LastFailure().Error, "message")
+			t.report(HeldHead, l.Head, "%s by event %s, which waits to be retried or skipped: %.200q", l.blocked(), l.EventID, failure)
+		}
+	case t.since(last.DueAt) <= -t.patience && l.holdsUp && (last.Snoozes > 0 || last.Number == 1):
 		t.report(Delayed, l.Head, "%s by event %s, which is due at %s", l.blocked(), l.EventID, last.DueAt.Time().UTC().Format(time.RFC3339))
 	}
-	t.judgeFailures(l)
+	t.judgeRepeats(l)
 }
 
 // judgeHandler reports a handler that has outlived its timeout, or that others have waited for.
@@ -162,30 +180,73 @@ func (t *check) judgeHandler(head lifecycle.Head, holdsUp bool) {
 	}
 }
 
-// judgeFailures reports a head whose failures and backoff have lasted for the patience. The time in
-// which its retry waits for a worker, or runs, is judged like that of any attempt. Other failures
-// hold nothing up, so they count only while no later event has succeeded, or runs and may yet.
-func (t *check) judgeFailures(l lane) {
-	failed := l.LastFailure()
-	since := max(l.First.EndedAt, l.UpdatedAt) // an operator's retry starts anew
-	if failed.Number <= l.RetriedAfter || l.Last.Snoozed || t.since(since) < t.patience {
+// judgeRepeats reports the head of an ordered topic or key that has been put off for the patience,
+// by failures or by snoozes. The time in which it waits for a worker, or runs, is judged like that
+// of any attempt. A head may snooze for as long as nothing waits behind it.
+func (t *check) judgeRepeats(l lane) {
+	tried := cmp.Or(l.First.SnoozedAt, l.First.EndedAt)
+	if l.First.Snoozes > 0 && l.First.SnoozedAt == 0 {
+		tried = l.First.CreatedAt
+	}
+	since := max(tried, l.UpdatedAt) // an operator's retry starts anew
+	if tried == 0 || (!t.Policy.Ordered && !l.Key.Ordered) || !t.hasLasted(since, l.putOffUntil()) {
 		return
 	}
-	message := document.Text(failed.Error, "message")
-	hasJustSucceeded := t.Ended.Status == lifecycle.Success && !t.isSilent() // its delivery may have yet to end
-	mayYetSucceed := func(a lifecycle.Attempt) bool {
-		return t.isRunning(a) && a.StartedAt < lifecycle.After(since, t.patience)
-	}
-	keepsFailing := max(failed.EndedAt, l.Last.DueAt) >= lifecycle.After(since, t.patience)
+	failed, isSnoozed := l.LastFailure(), l.Last.Snoozes > 0 && l.Last.Status == lifecycle.Pending
 	switch {
-	case t.Policy.Ordered && keepsFailing:
-		t.report(Failing, l.Head, "%s by event %s, whose attempt %d has failed", l.blocked(), l.EventID, failed.Number)
-	case t.Policy.Ordered:
-	case l.Key.Ordered && keepsFailing:
+	case failed.Number > l.RetriedAfter && (!isSnoozed || !t.isOld(failed.EndedAt)):
+		message := document.Text(failed.Error, "message")
 		t.report(Failing, l.Head, "%s by event %s, whose attempt %d has failed: %.200q", l.blocked(), l.EventID, failed.Number, message)
-	case l.OrderKey.After(t.Furthest.OrderKey) && !hasJustSucceeded && !slices.ContainsFunc(t.Leased, mayYetSucceed):
-		t.report(Failing, l.Head, "has only failures, from event %s on: %.200q", l.EventID, message)
+	case isSnoozed && l.holdsUp:
+		t.report(Delayed, l.Head, "%s by event %s, which has snoozed %d times", l.blocked(), l.EventID, l.Last.Snoozes)
 	}
+}
+
+// putOffUntil returns the end of the head's latest failure, backoff or snooze.
+func (l lane) putOffUntil() bson.DateTime { return max(l.LastFailure().EndedAt, l.Last.DueAt) }
+
+// hasLasted reports whether a period is as long as the patience, and has begun that long ago.
+func (t *check) hasLasted(from, until bson.DateTime) bool {
+	return t.since(from) >= t.patience && until >= lifecycle.After(from, t.patience)
+}
+
+// judgeFailures reports a topic in which failures and their backoff have lasted for the patience,
+// and nothing has finished since. Failures from before the history's retention do not count, since
+// the successes that have followed them are deleted.
+func (t *check) judgeFailures() error {
+	finished := t.Finished
+	if kept, ends := t.HistoryRetention(); ends && finished == 0 {
+		finished = lifecycle.After(t.Now, -max(kept, 2*t.patience))
+	}
+	if t.Ended.Status != lifecycle.Error || t.Ended.EndedAt <= finished || t.since(finished) < t.patience {
+		return nil
+	}
+	reply, err := t.read(t.commands.FirstFailed(t.Topic, finished))
+	if len(reply.Documents) == 0 {
+		return err
+	}
+	first, until := lifecycle.DecodeAttempt(reply.Documents[0]), t.Ended.EndedAt
+	if t.latest.Last.Snoozes == 0 {
+		until = max(until, t.latest.putOffUntil())
+	}
+	if t.hasLasted(first.EndedAt, until) {
+		message := document.Text(t.Ended.Error, "message")
+		t.report(Failing, lifecycle.Head{Last: first}, "has only failures, from event %s on: %.200q", first.EventID, message)
+	}
+	return nil
+}
+
+// blameOtherTopic looks for the handlers that keep the workers from a topic.
+func (t *check) blameOtherTopic() error {
+	reply, err := t.read(t.commands.LongRunning(t.oldFrom(), t.Now))
+	for _, running := range lifecycle.DecodeAttempts(reply.Documents) {
+		if running.Topic != t.Topic && t.isRunning(running) {
+			t.result.Cause = NoWorker
+			t.result.Reason = fmt.Sprintf("gets no worker, while a handler of topic %s has run for %v; raise Options.Workers, "+
+				"or lower that topic's MaxConcurrency", running.Topic, t.since(running.StartedAt).Truncate(time.Second))
+		}
+	}
+	return err
 }
 
 // judgeDiscovery reports an event that the group has not discovered.

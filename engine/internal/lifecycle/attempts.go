@@ -106,13 +106,18 @@ const (
 	TrackedSnoozes = "trackedSnoozes"
 )
 
+const snoozedAtField = "snoozedAt"
+
 // Snooze is Release with a later due date. To other releases, and to Pulse, the result looks like a
 // retry in its backoff. guarded says that a guard may have a record from the run that ends.
 func (c *Commands) Snooze(attempt Held, delay time.Duration, guarded bool) store.Command {
 	increment := func(field string) bson.E {
 		return is(field, bson.D{is("$add", bson.A{ifNull(field, int64(0)), int64(1)})})
 	}
-	fields := bson.D{is("nextAttemptAt", nowPlus(delay)), increment("snoozes"), increment(TrackedSnoozes)}
+	fields := bson.D{
+		is("nextAttemptAt", nowPlus(delay)), increment("snoozes"), increment(TrackedSnoozes),
+		is(snoozedAtField, ifNull(snoozedAtField, "$$NOW")),
+	}
 	if guarded {
 		fields = append(fields, is(GuardedAt, ifNull(GuardedAt, "$startedAt")))
 	}
@@ -136,7 +141,7 @@ func (c *Commands) Redate(topic string, now bson.DateTime) store.Command {
 
 // IsMisdated reports whether Redate would change the attempt.
 func (a Attempt) IsMisdated(now bson.DateTime) bool {
-	return a.Status == Pending && a.LockToken == "" && !a.Snoozed && now < a.DueAt && a.DueAt <= a.CreatedAt
+	return a.Status == Pending && a.LockToken == "" && a.Snoozes == 0 && now < a.DueAt && a.DueAt <= a.CreatedAt
 }
 
 // ReleaseBatch releases what ClaimBatch leased.

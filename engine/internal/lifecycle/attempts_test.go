@@ -97,7 +97,7 @@ func TestCreateClaimedEndsAtItsDeadline(t *testing.T) {
 func TestWritesOfALeaseHolder(t *testing.T) {
 	long := running.with(doc{"lockedUntil": leaseEnds + 1})
 	snoozed := func(count int64) doc {
-		changes := doc{"nextAttemptAt": now + 1000, "snoozes": count, TrackedSnoozes: int64(1)}
+		changes := doc{"nextAttemptAt": now + 1000, snoozedAtField: now, "snoozes": count, TrackedSnoozes: int64(1)}
 		for field := range released {
 			changes[field] = nil
 		}

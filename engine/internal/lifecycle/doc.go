@@ -67,6 +67,7 @@
 //	ReplacePolicy         the version read   a newer policy: the other replicas follow it
 //	ExtendPolicy          the version read   the same
 //	StoreKeeping          the options read   the same
+//	KeepBeside            the version read   nothing
 //	AcquireLease          expired            a lease without a holder: it expires
 //	RenewLease            token              a later expiry
 //	ReleaseLease          token              nothing

@@ -305,7 +305,9 @@ type Attempt struct {
 	RetriedAfter                         int64
 	Suspect                              bool // see suspectField
 	Key                                  Key
-	Snoozed                              bool
+	IsInherited                          bool // see Inherited
+	Snoozes                              int64
+	SnoozedAt                            bson.DateTime // its first snooze, or zero if an earlier release has stored that
 	LockedUntil, HeartbeatAt             bson.DateTime
 }
 
@@ -332,7 +334,11 @@ func DecodeAttempt(stored bson.D) (a Attempt) {
 		case OrderingKey:
 			a.Key = decodeKey(field.Value)
 		case "snoozes":
-			a.Snoozed = true
+			a.Snoozes = document.Integer(field.Value)
+		case Inherited:
+			a.IsInherited = true
+		case snoozedAtField:
+			a.SnoozedAt, _ = field.Value.(bson.DateTime)
 		case "lockedUntil":
 			a.LockedUntil, _ = field.Value.(bson.DateTime)
 		case "heartbeatAt":

@@ -80,7 +80,8 @@ type Advice struct {
 	HasDelay  bool
 	Delay     time.Duration
 	Snooze    bool // the attempt itself runs again after Delay; never stored
-	Futile    bool // it is Permanent once it has recurred; never stored
+	Futile    bool // the engine gives up once the failure has recurred; never stored
+	GiveUp    bool // the engine gives up at once; never stored
 	Guarded   bool // a guard may have a record from the run that snoozes; see GuardedAt
 }
 

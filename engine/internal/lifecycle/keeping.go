@@ -11,9 +11,9 @@ import (
 // Keeping is the part of a policy that tells the collector what it may delete. Durations are in
 // milliseconds, or KeepForever. The zero value says that no replica has stored it.
 //
-// It is stored twice: with its policy's version, and in top-level fields. A subscription from
-// before it was versioned has only those, and a replica from then overwrites them whatever its
-// version. Where the two differ, the one that keeps more applies.
+// It is stored twice: with its policy's version, and in top-level fields. A replica with a
+// lower version changes only those, and a subscription of an earlier release has only those. Where
+// the two differ, the one that keeps more applies.
 type Keeping struct {
 	EventRetention   int64
 	HistoryRetention int64 // it applies if the policy has no Retention, as one of Pulse
@@ -75,5 +75,21 @@ func (c *Commands) StoreKeeping(stored Subscription, wanted Policy) store.Comman
 	return store.Command{
 		Point: protocol.SubscriptionReplace, Kind: store.Update, Collection: c.Subscriptions,
 		Filter: append(isUnchanged(stored), unchanged), Update: append(set(wanted.keepingFields()...), touch),
+	}
+}
+
+// Keeping returns what the group keeps. Pulse stores no HistoryRetention in its policy.
+func (s Subscription) Keeping() Keeping {
+	kept := s.Replica.Keeping
+	kept.HistoryRetention = longer(kept.HistoryRetention, s.Policy.Retention)
+	return kept
+}
+
+// KeepBeside stores the Keeping that applies beside the policy's. Should the writes of two replicas
+// with lower versions race, the next poll of the loser repeats its own.
+func (c *Commands) KeepBeside(stored Subscription, kept Keeping) store.Command {
+	return store.Command{
+		Point: protocol.SubscriptionReplace, Kind: store.Update, Collection: c.Subscriptions,
+		Filter: isUnchanged(stored), Update: append(set(kept.fields()...), touch),
 	}
 }

@@ -84,6 +84,36 @@ func (p Policy) InForce() Policy {
 // MayGiveUp reports whether a delivery can fail although its handler has not asked for that.
 func (p Policy) MayGiveUp() bool { return p.InForce().MaxRetries != NoRetryLimit }
 
+// HoldsHead reports whether the topic must not pass a failure, unless a handler asks for that.
+func (p Policy) HoldsHead() bool { return p.Ordered && !p.MayGiveUp() }
+
+// GiveUp returns the advice for a failure that the engine will not retry by itself. An ordered topic
+// would pass a failed delivery, so its head gets a retry that is never due in practice. Every
+// release and Pulse wait for that, and an operator retries or skips it like any other.
+func (p Policy) GiveUp() Advice {
+	if p.HoldsHead() {
+		return Advice{HasDelay: true, Delay: MaxDuration}
+	}
+	return Advice{Permanent: true}
+}
+
+// IsHeld reports whether the attempt is a retry that waits for an operator: see Policy.GiveUp.
+func (a Attempt) IsHeld(now bson.DateTime) bool {
+	return a.Status == Pending && (a.Number > 1 || a.IsInherited) && IsHeldUntil(a.DueAt, now)
+}
+
+// IsHeldUntil reports whether a retry with the due date waits for an operator.
+func IsHeldUntil(due, now bson.DateTime) bool { return due > After(now, MaxDuration/2) }
+
+// EndlessDelay returns the wait before a repetition that has no limit, which must not spin.
+// repeated counts the earlier ones.
+func EndlessDelay(delay time.Duration, repeated int64) time.Duration {
+	if repeated >= DefaultRetries {
+		return max(delay, time.Second)
+	}
+	return delay
+}
+
 // Unextended returns the policy as a replica that does not know the extension reads it.
 func (p Policy) Unextended() Policy {
 	p.Extension = Extension{}
@@ -195,15 +225,17 @@ func (p Policy) String() string {
 func (p Policy) RetryAfter(failed Attempt) (delay time.Duration, retry bool) {
 	p = p.InForce()
 	advice := decodeAdvice(failed.Error)
-	switch {
-	case failed.ErrorCode == CodeEventExpired || advice.Permanent || p.Delivery == AtMostOnce || failed.Number > p.MaxRetries:
+	if failed.ErrorCode == CodeEventExpired || advice.Permanent || p.Delivery == AtMostOnce || failed.Number > p.MaxRetries {
 		return 0, false
-	case advice.HasDelay:
-		return advice.Delay, true
-	case !p.MayGiveUp() && failed.Number > DefaultRetries: // retries without an end must not spin
-		return max(p.backoff(failed), time.Second), true
 	}
-	return p.backoff(failed), true
+	delay = p.backoff(failed)
+	if advice.HasDelay {
+		delay = advice.Delay
+	}
+	if !p.MayGiveUp() {
+		delay = EndlessDelay(delay, failed.Number-1)
+	}
+	return delay, true
 }
 
 // backoff is the delay after a failed attempt. Events that fail together must not be retried

@@ -1,6 +1,8 @@
 package lifecycle
 
 import (
+	"time"
+
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -8,13 +10,14 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// The queries of package inspect. Each reads a bounded number of documents, however many wait.
+// The queries of package inspect. Each reads a bounded number of documents, however many wait,
+// except for those that search all keys.
 
 const (
 	// MaxHeldKeys is how many failures Progress lists.
 	MaxHeldKeys = 10
-	// MaxSuspects is how many documents each query for lanes that may be stuck returns. It takes
-	// the oldest, and what is stuck soon becomes the oldest.
+	// MaxSuspects is how many of the oldest documents each query for lanes that may be stuck
+	// returns. If that is not all of them, the search of all keys follows.
 	MaxSuspects = 100
 )
 
@@ -22,15 +25,18 @@ const (
 type Progress struct {
 	Subscription
 	Now      bson.DateTime
-	Head     Delivery   // the first pending one in the topic's order
-	Tail     Delivery   // the last pending one
-	Furthest Delivery   // the last in that order that has succeeded
-	Failed   []Delivery // the earliest, if the group orders by key
-	Leased   []Attempt  // those that have started first
-	Retries  []Attempt  // the oldest pending ones, if the group orders by key
-	Next     Attempt    // the unclaimed one that is due first
-	Ended    Attempt    // the one that has ended last
+	Head     Delivery      // the first pending one in the topic's order
+	Tail     Delivery      // the last pending one
+	Finished bson.DateTime // when a delivery last succeeded, or was skipped or dismissed
+	Failed   []Delivery    // the earliest, if the group orders by key
+	Leased   []Attempt     // those that have started first
+	Retries  []Attempt     // the oldest pending ones, if the group orders by key
+	Next     Attempt       // the unclaimed one that is due first
+	Held     Attempt       // one that waits for an operator: see Policy.GiveUp
+	Ended    Attempt       // the one that has ended last
 }
+
+var isLeased = is("lockToken", bson.D{is("$gt", "")})
 
 // FindProgress is the query for Progress.
 func (c *Commands) FindProgress(topic string, byKey bool) store.Command {
@@ -43,9 +49,11 @@ func (c *Commands) FindProgress(topic string, byKey bool) store.Command {
 		match(c.ofGroup, is("topic", topic)), {is("$addFields", bson.D{withNow})},
 		first("head", c.Deliveries, 1, byOrderKey, isPending),
 		first("tail", c.Deliveries, 1, latest("eventSequence"), isPending),
-		first("furthest", c.Deliveries, 1, latest("eventSequence"), is("status", Success)),
-		first("leased", c.History, MaxSuspects, Ascending("startedAt"), isPending, is("lockToken", bson.D{is("$gt", "")})),
+		first("finished", c.Deliveries, 1, latest("updatedAt"), hasEnded, is("expiresAt", absent)),
+		first("expiring", c.Deliveries, 1, latest("expiresAt"), is("status", Success)), // as Pulse ends them
+		first("leased", c.History, MaxSuspects, Ascending("startedAt"), isPending, isLeased),
 		first("next", c.History, 1, byDueDate, isPending, is("lockToken", absent)),
+		first("last", c.History, 1, latest("nextAttemptAt"), isPending, is("lockToken", absent)),
 		first("ended", c.History, 1, latest("endedAt"), is("endedAt", present), reached("endedAt")),
 	}
 	if byKey {
@@ -58,24 +66,25 @@ func (c *Commands) FindProgress(topic string, byKey bool) store.Command {
 
 // DecodeProgress decodes the result of FindProgress.
 func DecodeProgress(found bson.D) Progress {
-	return Progress{
+	p := Progress{
 		Subscription: DecodeSubscription(found), Now: DecodeNow(found),
-		Head: DecodeDelivery(firstJoined(found, "head")), Furthest: DecodeDelivery(firstJoined(found, "furthest")),
-		Tail: DecodeDelivery(firstJoined(found, "tail")), Failed: DecodeDeliveries(joined(found, "failed")),
-		Leased:  DecodeAttempts(joined(found, "leased")),
-		Retries: DecodeAttempts(joined(found, "retries")),
-		Next:    DecodeAttempt(firstJoined(found, "next")), Ended: DecodeAttempt(firstJoined(found, "ended")),
+		Head: DecodeDelivery(firstJoined(found, "head")), Tail: DecodeDelivery(firstJoined(found, "tail")),
+		Finished: max(DecodeDelivery(firstJoined(found, "finished")).UpdatedAt, DecodeDelivery(firstJoined(found, "expiring")).UpdatedAt),
+		Failed:   DecodeDeliveries(joined(found, "failed")),
+		Leased:   DecodeAttempts(joined(found, "leased")), Retries: DecodeAttempts(joined(found, "retries")),
+		Next: DecodeAttempt(firstJoined(found, "next")), Ended: DecodeAttempt(firstJoined(found, "ended")),
 	}
+	if last := DecodeAttempt(firstJoined(found, "last")); last.IsHeld(p.Now) {
+		p.Held = last
+	}
+	return p
 }
 
-// Overdue finds the pending deliveries that have existed and been due since a date, except those of
-// some ordering keys. It takes the oldest of the delayed ones, and the oldest of the others.
-func (c *Commands) Overdue(topic string, since bson.DateTime, exceptKeys []string) store.Command {
+// Overdue finds the pending deliveries that have existed and been due since a date. It takes the
+// oldest of the delayed ones, and the oldest of the others.
+func (c *Commands) Overdue(topic string, since bson.DateTime) store.Command {
 	oldest := func(notBefore any, order string) []bson.D {
 		filter := append(c.PendingIn(topic), is("notBefore", notBefore))
-		if len(exceptKeys) > 0 {
-			filter = append(filter, is(QueuedKey, bson.D{is("$nin", array(exceptKeys))}))
-		}
 		return []bson.D{match(filter...), {is("$sort", Ascending(order))}, {is("$limit", int64(MaxSuspects))}}
 	}
 	return store.Command{
@@ -85,15 +94,67 @@ func (c *Commands) Overdue(topic string, since bson.DateTime, exceptKeys []strin
 	}
 }
 
-// FirstTried finds the first pending delivery after an order key that has an ended attempt.
-func (c *Commands) FirstTried(topic string, after bson.Timestamp) store.Command {
+var onlyDelivery = bson.D{is("$project", Ascending("deliveryId"))}
+
+// HoldingUpKeys finds the attempts that run, are snoozed or are not due, and behind which a delivery
+// of their key has existed and been due since a date. It reads each attempt that was not due by the
+// other date, but none of the backlog that only waits for a worker.
+func (c *Commands) HoldingUpKeys(topic string, since, dueAfter bson.DateTime) store.Command {
+	waiting := append(c.PendingIn(topic), is("lockToken", absent), is("nextAttemptAt", bson.D{is("$gt", dueAfter)}))
+	isPostponed := is("$or", bson.A{bson.D{is("snoozes", present)}, bson.D{is("$expr", bson.D{is("$gt", bson.A{"$nextAttemptAt", "$$NOW"})})}})
+	isOverdue := match(isPending, is("createdAt", bson.D{is("$lte", since)}), is("notBefore", bson.D{is("$not", bson.D{is("$gt", since)})}))
 	return store.Command{
-		Point: protocol.HealthCheck, Kind: store.Aggregate, Collection: c.Deliveries, Hint: IndexHead,
+		Point: protocol.HealthCheck, Kind: store.Aggregate, Collection: c.History, Hint: IndexClaimable,
 		Pipeline: []bson.D{
-			match(append(c.PendingIn(topic), is("eventSequence", bson.D{is("$gt", after)}))...),
-			{is("$sort", byOrderKey)}, {is("$limit", int32(MaxSuspects))},
-			c.attemptsOfDelivery("first", 1, 1), match(is("first.status", hasEnded.Value)), limitOne,
+			match(append(waiting, isPostponed)...),
+			union(c.History, match(append(c.PendingIn(topic), isLeased)...)),
+			lookup("behind", c.Deliveries, OrderingKey, QueuedKey, match(c.ofGroup, is("topic", topic), is(QueuedKey, present)),
+				bson.D{is("$sort", byOrderKey)}, bson.D{is("$skip", int32(1))}, isOverdue, limitOne),
+			match(is("behind.status", Pending)), onlyDelivery,
 		},
+	}
+}
+
+// LastingRetries finds the pending retries whose failures and backoff may have lasted for a time.
+// It leaves out a second attempt with a shorter backoff, and one that has only snoozed since a date.
+func (c *Commands) LastingRetries(topic string, since bson.DateTime, lasted time.Duration) store.Command {
+	backoff := bson.D{is("$subtract", bson.A{"$nextAttemptAt", "$createdAt"})}
+	hasLongBackoff := bson.D{is("$expr", bson.D{is("$gte", bson.A{backoff, lasted.Milliseconds()})})}
+	return store.Command{
+		Point: protocol.HealthCheck, Kind: store.Aggregate, Collection: c.History, Hint: IndexRetries,
+		Pipeline: []bson.D{
+			match(append(c.PendingIn(topic), IsLaterAttempt...)...),
+			match(is("$or", bson.A{bson.D{is("attempt", bson.D{is("$gt", int32(2))})}, hasLongBackoff})),
+			match(is("$or", bson.A{bson.D{is("snoozes", absent)}, bson.D{is("createdAt", bson.D{is("$gt", since)})}})),
+			onlyDelivery,
+		},
+	}
+}
+
+// FirstFailed finds the attempt that was the first to fail after a date.
+func (c *Commands) FirstFailed(topic string, after bson.DateTime) store.Command {
+	query := c.endedNextTo(topic, "$gt", after, 1)
+	query.Filter = append(query.Filter, is("error", present)) // which no other index serves
+	return query
+}
+
+// LastEnded finds the attempt that was the last to end by a date.
+func (c *Commands) LastEnded(topic string, by bson.DateTime) store.Command {
+	return c.endedNextTo(topic, "$lte", by, -1)
+}
+
+func (c *Commands) endedNextTo(topic, comparison string, date bson.DateTime, direction int32) store.Command {
+	return store.Command{
+		Point: protocol.HealthCheck, Kind: store.Find, Collection: c.History, Sort: bson.D{is("endedAt", direction)}, Limit: 1,
+		Filter: bson.D{c.ofGroup, is("topic", topic), is("endedAt", bson.D{is("$exists", true), is(comparison, date)})},
+	}
+}
+
+// LongRunning finds an attempt that has run since a date, in any of the group's topics.
+func (c *Commands) LongRunning(since, now bson.DateTime) store.Command {
+	return store.Command{
+		Point: protocol.HealthCheck, Kind: store.Find, Collection: c.History, Sort: Ascending("startedAt"), Limit: 1,
+		Filter: bson.D{isPending, is("lockedUntil", bson.D{is("$gt", now)}), c.ofGroup, is("startedAt", bson.D{is("$lte", since)})},
 	}
 }
 

@@ -1,7 +1,6 @@
 package lifecycle
 
 import (
-	"cmp"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -17,7 +16,7 @@ import (
 // HistoryRetention returns for how long the group keeps finished deliveries. It returns false if
 // that is for ever, or is left to Pulse.
 func (s Subscription) HistoryRetention() (kept time.Duration, ends bool) {
-	ms := cmp.Or(s.Policy.Retention, s.Replica.HistoryRetention)
+	ms := s.Keeping().HistoryRetention
 	return time.Duration(min(ms, MaxDuration.Milliseconds())) * time.Millisecond, ms > 0
 }
 

@@ -149,17 +149,19 @@ func (c *Commands) ScanEachTopic(legacy bool, topics []TopicScan, limit int) sto
 }
 
 // Poll is the only query of an idle process. It joins PendingDeliveries, ScanEvents, and the
-// group's subscriptions that are paused or have a gap to report.
+// group's subscriptions that are paused, have a gap to report, or have a version.
 func (c *Commands) Poll(pending PendingPage, s Scan) store.Command {
 	return store.Command{
 		Point: protocol.ReconcileScan, Kind: store.Aggregate, Collection: c.Deliveries,
 		Pipeline: []bson.D{
 			match(c.pendingFilter(pending)...), {is("$sort", byEventID)}, {is("$limit", int64(pending.Limit))},
 			union(c.Events, feedOf(s.Legacy).page(s.branches(), s.fields(), s.Limit)...),
-			union(c.Subscriptions, match(c.ofGroup, is("$or", bson.A{bson.D{is(Paused, true)}, hasUnreportedGap}))),
+			union(c.Subscriptions, match(c.ofGroup, is("$or", bson.A{bson.D{is(Paused, true)}, hasUnreportedGap, hasVersion}))),
 		},
 	}
 }
+
+var hasVersion = bson.D{is("configVersion", bson.D{is("$gt", int64(0))})}
 
 // DecodePoll splits the result of Poll.
 func (s Scan) DecodePoll(found []bson.D) (pending []Delivery, events []Event, subscriptions []Subscription) {

@@ -87,7 +87,7 @@ func (m *Maintenance) AfterFailure(ctx context.Context, delivery lifecycle.Deliv
 	if err := m.topics.Refresh(ctx, topic); err != nil {
 		return false, err
 	}
-	delay, retry := topic.Policy.RetryAfter(failed)
+	delay, retry := topic.RetryPolicy().RetryAfter(failed)
 	if !retry {
 		changed, err = m.endDelivery(ctx, m.Commands.FailDelivery(failed))
 		if changed || errors.Is(err, store.ErrUnknownOutcome) { // a duplicate is better than none
@@ -97,7 +97,11 @@ func (m *Maintenance) AfterFailure(ctx context.Context, delivery lifecycle.Deliv
 	}
 	changed, err = m.insertAttempt(ctx, m.Commands.CreateRetry(m.Host.NewID(), delivery, failed, delay))
 	m.pollerHints.RetryDueIn(delay, topic) // it may exist even after an error
-	if changed {
+	switch {
+	case !changed:
+	case delay == lifecycle.MaxDuration:
+		m.logFailure(slog.LevelError, "fencepost: delivery waits until an operator retries or skips it", failed)
+	default:
 		m.logFailure(slog.LevelWarn, "fencepost: attempt failed", failed, slog.Duration("next", delay))
 	}
 	return changed, err

@@ -36,7 +36,7 @@ func (r *Registry) agree(ctx context.Context, topic string, request Request) (st
 		case !stored.Policy.Compatible(wanted):
 			return stored, refuse("the order and delivery can only change with another consumer group: see SubscribeOptions.Replaces")
 		case wanted.Version < stored.Policy.Version:
-			return stored, nil
+			return stored, r.keepAtLeast(ctx, stored, wanted.Keeping)
 		case stored.Policy.Matches(wanted), stored.Policy.Matches(request.Truncated):
 			write, next = r.Commands.StoreKeeping, stored.Policy
 			next.Keeping = wanted.Keeping.AtLeast(stored.Policy.Keeping)

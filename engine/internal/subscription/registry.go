@@ -115,6 +115,7 @@ func (r *Registry) Subscribe(ctx context.Context, name string, request Request) 
 	topic.Unordered, topic.MaxConcurrency = !request.Policy.Ordered, request.MaxConcurrency
 	topic.Timeout, topic.Handler = request.Timeout, request.Handler
 	topic.Replica, topic.DefaultTimeout = request.Replica, request.DefaultTimeout
+	topic.Wanted = request.Policy
 	r.activate(topic, stored)
 	return topic, nil
 }

@@ -34,7 +34,10 @@ type Topic struct {
 	Predecessors []lifecycle.Predecessor
 	DueDates     lifecycle.DueDates
 	Audited      lifecycle.Position
-	Replica      lifecycle.ReplicaOptions // of this process
+
+	// What this process has asked for. The stored policy may have a higher version.
+	Wanted  lifecycle.Policy
+	Replica lifecycle.ReplicaOptions
 
 	Stamped, Legacy discovery.Feed
 	Running         int      // slots of MaxConcurrency that are taken
@@ -61,6 +64,7 @@ type Scans struct {
 // Timers pace periodic work on a topic.
 type Timers struct {
 	CheckFleet time.Duration
+	Overrule   time.Duration // see Registry.ReviewKeeping; zero while there is nothing to overrule
 	RepairHead time.Duration
 	LastHead   string // the delivery that RepairHead is for
 }
@@ -73,6 +77,17 @@ func (t *Topic) HistoryRetention() time.Duration {
 	replica := lifecycle.ReplicaOptions{Keeping: t.Replica.AtLeast(t.Policy.Keeping)}
 	kept, _ := lifecycle.Subscription{Policy: t.Policy, Replica: replica}.HistoryRetention()
 	return kept
+}
+
+// RetryPolicy returns the policy that decides about failures in this process. That is the group's,
+// except that a higher version does not make this replica pass the head of an ordered topic: the
+// replicas that asked for that may have been rolled back.
+func (t *Topic) RetryPolicy() lifecycle.Policy {
+	policy := t.Policy.InForce()
+	if t.Wanted.Version < policy.Version && t.Wanted.HoldsHead() {
+		policy.MaxRetries = lifecycle.NoRetryLimit
+	}
+	return policy
 }
 
 // Feed returns the feed of stamped or of legacy events.

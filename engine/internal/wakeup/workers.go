@@ -147,6 +147,9 @@ func (w *Workers) hasTickets() bool { return w.HasKnown() || w.maybe || len(w.of
 // HasKnown reports whether known attempts wait for a worker.
 func (w *Workers) HasKnown() bool { return len(w.known) > 0 }
 
+// HasIdle reports whether a worker waits for a ticket.
+func (w *Workers) HasIdle() bool { return w.idle > 0 }
+
 // Free is the number of idle workers less the number of waiting tickets.
 func (w *Workers) Free() int {
 	tickets := len(w.known) + len(w.offers)

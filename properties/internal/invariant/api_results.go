@@ -210,7 +210,9 @@ func (a *apiResultsChecker) checkSubscription(s *State, event *journal.Event, go
 	if stored == nil || stored.AtMostOnce || s.faultedSince(event.Process, began-s.longestLease()) {
 		return // there are no retries, or a newer policy overtook the delayed call
 	}
-	if upToDate && (got.MaxRetries != stored.MaxRetries || got.RetryDelay != stored.RetryDelay) {
+	// A lower version adopts no limit that lets an ordered topic pass a failure.
+	holdsHead := stored.Ordered && got.MaxRetries == noRetryLimit && stored.version > 0 && stored.versionBy != s.Author(event)
+	if upToDate && ((got.MaxRetries != stored.MaxRetries && !holdsHead) || got.RetryDelay != stored.RetryDelay) {
 		s.Violate("expected %[1]s to get the policy of group %[2]s for topic %[3]s, %[6]d retries after %[7]v; "+
 			"saw %[4]d after %[5]v",
 			process, got.Group, got.Topic, got.MaxRetries, got.RetryDelay, stored.MaxRetries, stored.RetryDelay)

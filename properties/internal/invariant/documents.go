@@ -112,8 +112,19 @@ func (s *State) policies(subscription *Subscription, process int) []Policy {
 			s.faultedSince(process, max(subscription.replaced, s.Now-s.longestLease()))) {
 		return []Policy{subscription.Policy, subscription.former}
 	}
+	// A lower version adopts no limit that lets an ordered topic pass a failure.
+	holdsHead := func(e *Engine) bool {
+		return e.Group == subscription.Group && e.Life == s.Life(e.Process) && slices.Contains(e.endless, subscription.Topic)
+	}
+	if subscription.Ordered && subscription.MaxRetries != noRetryLimit && slices.ContainsFunc(s.Engines, holdsHead) {
+		endless := subscription.Policy
+		endless.MaxRetries = noRetryLimit
+		return []Policy{subscription.Policy, endless}
+	}
 	return []Policy{subscription.Policy}
 }
+
+const noRetryLimit = engine.NoRetryLimit
 
 // finalAttempt returns the attempt by which the process ends a delivery, or nil if there is none.
 func (s *State) finalAttempt(delivery *Delivery, process int) *Attempt {
@@ -244,8 +255,10 @@ type Attempt struct {
 	// asked and askedSince are Due and dueSince without the times that it has given way in its key.
 	asked, askedSince time.Duration
 	snoozed           bool
-	suspect           bool // a process runs only one such attempt at a time
-	lapsed            bool // expiredInTakeover was true before one of its writes
+	snoozes           int64
+	firstSnooze       time.Duration // when it was written
+	suspect           bool          // a process runs only one such attempt at a time
+	lapsed            bool          // expiredInTakeover was true before one of its writes
 	Took              time.Duration
 	Expires           bson.DateTime
 	Gone              bool
@@ -379,7 +392,12 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 	}
 	now.timeout = time.Duration(integer(write.Document, "timeoutMs")) * time.Millisecond
 	now.version = integer(write.Document, "configVersion")
-	now.keepsHistory = cmp.Or(integer(write.Document, "historyRetentionMs"), integer(write.Document, "replicaRetentionMs"))
+	// A replica with a lower version may have stored a longer retention beside the policy's.
+	ofPolicy, ofReplica := integer(write.Document, "historyRetentionMs"), integer(write.Document, "replicaRetentionMs")
+	now.keepsHistory = max(ofPolicy, ofReplica)
+	if min(ofPolicy, ofReplica) < 0 {
+		now.keepsHistory = -1
+	}
 	now.audit = s.auditOf(s.Subscription, write.Document)
 	if cursorsOf(write.Document) != now.Cursors {
 		now.cursorMoved = event.Time
@@ -472,6 +490,11 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 	now.lapsed = known.lapsed || s.expiredInTakeover(known)
 	if now.dueSince = known.dueSince; s.Attempt.Before == nil || now.Due != known.Due {
 		now.dueSince = event.Time
+	}
+	now.snoozes = integer(d, "snoozes")
+	now.firstSnooze = known.firstSnooze
+	if now.snoozed && !known.snoozed {
+		now.firstSnooze = event.Time
 	}
 	now.asked, now.askedSince = known.asked, known.askedSince
 	if s.Attempt.Before == nil || (now.Due != known.Due && write.Point != string(protocol.KeyYield)) {

@@ -129,32 +129,83 @@ func (v laneView) lastAttempt(d *Delivery) *Attempt {
 	return attempts[len(attempts)-1]
 }
 
-// failures reports whether the delivery first failed before the limit and has not succeeded, and
-// whether its failures and their backoff alone have lasted that long.
-func (v laneView) failures(d *Delivery) (areOld, haveLasted bool) {
+// isPutOff reports whether the delivery's failures, backoffs and snoozes have lasted for the limit.
+func (v laneView) isPutOff(d *Delivery) bool {
 	last, attempts := v.lastAttempt(d), v.AttemptsOf(d.ID)
-	if last == nil || last.snoozed || last.Status == "success" || attempts[d.retry.after].Status != "error" {
-		return false, false
+	if last == nil || last.Status == "success" {
+		return false
 	}
-	since := max(attempts[0].EndedAt, d.retry.at)
-	return v.isOld(since), v.isOld(since) && max(last.EndedAt, last.Due)-since >= v.limit
+	since := attempts[0].EndedAt
+	if attempts[0].snoozed {
+		since = attempts[0].firstSnooze
+	} else if attempts[0].Status != "error" {
+		return false
+	}
+	since = max(since, d.retry.at)
+	return v.isOld(since) && max(last.EndedAt, last.Due)-since >= v.limit
+}
+
+// lastFailure returns the delivery's latest failed attempt since an operator's retry, or nil.
+func (v laneView) lastFailure(d *Delivery) *Attempt {
+	for _, a := range slices.Backward(v.AttemptsOf(d.ID)) {
+		if a.Status == "error" && a.Number > d.retry.after {
+			return a
+		}
+	}
+	return nil
+}
+
+// failing returns the first and the last attempt that have failed since a delivery last finished.
+func (v laneView) failing() (first, last *Attempt) {
+	var finished time.Duration
+	for _, d := range v.Deliveries {
+		if d.Group == v.sub.Group && d.Topic == v.sub.Topic && !d.Gone && d.Terminal() && !d.failed() {
+			finished = max(finished, d.Ended, v.virtual(d.dismissedAt))
+		}
+	}
+	for _, a := range v.Attempts {
+		if a.Group != v.sub.Group || a.Topic != v.sub.Topic || a.Gone || a.Status != "error" || a.EndedAt < finished-healthMargin {
+			continue
+		}
+		if first == nil || a.EndedAt < first.EndedAt {
+			first = a
+		}
+		if last == nil || a.EndedAt >= last.EndedAt {
+			last = a
+		}
+	}
+	return first, last
+}
+
+// mayOnlyFail reports whether the topic's failures and their backoff may have lasted for the limit.
+func (v laneView) mayOnlyFail() bool {
+	first, last := v.failing()
+	if first == nil || !v.isOld(first.EndedAt) {
+		return false
+	}
+	isLate := func(a *Attempt) bool {
+		return a.Group == last.Group && a.Topic == last.Topic && a.Number > 1 && a.Due-first.EndedAt >= v.limit
+	}
+	return last.EndedAt-first.EndedAt >= v.limit || slices.ContainsFunc(v.Attempts, isLate)
 }
 
 // blockedBy says how a lane's head blocks it, or returns "".
 func (v laneView) blockedBy(lane []*Delivery) string {
 	head, last := lane[0], v.lastAttempt(lane[0])
 	holdsUp := slices.ContainsFunc(lane[1:], v.isOverdue)
-	_, keepsFailing := v.failures(head)
+	isPutOff, failure := (v.sub.Ordered || v.sub.ByKey) && v.isPutOff(head), v.lastFailure(head)
 	switch {
 	case slices.ContainsFunc(lane, func(d *Delivery) bool { return d.Terminal() && v.isOld(d.Ended) }):
 		// An earlier event that became visible late can be the head, while the key stays held.
 		return "has failed and holds its key"
 	case head.Terminal() || last == nil:
 		return ""
-	case (v.sub.Ordered || v.sub.ByKey) && keepsFailing:
+	case isPutOff && failure != nil && (!last.snoozed || last.Status != "pending"):
 		return "keeps failing"
 	case !holdsUp || last.Status != "pending":
 		return ""
+	case isPutOff && last.snoozed:
+		return "keeps snoozing while due events wait"
 	case last.LockedUntil > v.Now && v.sub.timeout >= 0 && v.isOld(last.StartedAt+v.sub.timeout):
 		return "runs while due events wait"
 	case last.Token == "" && last.Due-v.Now >= v.limit && (last.snoozed || last.Number == 1):
@@ -190,7 +241,7 @@ func (v laneView) moves() bool {
 		return e.Topic == v.sub.Topic && !e.Gone && v.isOld(v.stampedAt(e.First.Sequence)) && firstDelivery(v.State, v.sub.Group, e.ID) == nil &&
 			!v.sub.Cursors.passed(e.Position) && !slices.Contains(v.sub.Skipped, e.Position)
 	}
-	if !hasEnded && slices.ContainsFunc(v.Events, isUndiscovered) {
+	if v.mayOnlyFail() || (!hasEnded && slices.ContainsFunc(v.Events, isUndiscovered)) {
 		return false
 	}
 	return !slices.ContainsFunc(v.lanes(), func(lane []*Delivery) bool { return !v.laneMoves(lane, hasEnded) })
@@ -198,9 +249,9 @@ func (v laneView) moves() bool {
 
 func (v laneView) laneMoves(lane []*Delivery, othersEnd bool) bool {
 	head, last := lane[0], v.lastAttempt(lane[0])
-	hasOldFailure, _ := v.failures(head) // which counts if the topic has only failures
+	snoozesAfterFailure := v.isPutOff(head) && v.lastFailure(head) != nil && (v.sub.Ordered || v.sub.ByKey)
 	switch {
-	case v.blockedBy(lane) != "" || (hasOldFailure && !v.sub.Ordered):
+	case v.blockedBy(lane) != "" || snoozesAfterFailure:
 		return false
 	case head.Terminal():
 		return true

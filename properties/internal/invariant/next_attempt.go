@@ -219,15 +219,15 @@ func (p Policy) violation(earlier []*Attempt, now *Attempt, leeway time.Duration
 		return ""
 	}
 	wait, longest := p.backoff(n)
-	if p.MaxRetries == engine.NoRetryLimit && n > quickRetries {
-		wait, longest = max(wait, time.Second), max(longest, time.Second)
-	}
 	switch advised := earlier[n-1].advice; {
 	case advised.permanent:
 		return fmt.Sprintf("expected no retry of delivery %s after a permanent error; saw attempt %d",
 			now.DeliveryID, now.Number)
 	case advised.hasDelay:
 		wait, longest = advised.delay, advised.delay
+	}
+	if p.MaxRetries == engine.NoRetryLimit && n > quickRetries {
+		wait, longest = max(wait, time.Second), max(longest, time.Second)
 	}
 	if due := (earlier[n-1].EndedAt + wait).Truncate(time.Millisecond); now.Due < due || now.Due > due+longest-wait+leeway {
 		return fmt.Sprintf("expected attempt %d of delivery %s to be due at %v, after a backoff of %v to %v; saw %v",

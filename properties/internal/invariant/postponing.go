@@ -105,6 +105,9 @@ func checkSnooze(s *State, attempt *Attempt) {
 	if err != nil { // the handler has wrapped the error
 		return
 	}
+	if delay == 0 && attempt.snoozes > quickRetries {
+		delay = time.Second
+	}
 	if attempt.Due < s.earliest(h.returnedAt).Truncate(time.Millisecond)+delay || attempt.Due > s.latest(s.Now)+delay {
 		s.Violate("expected attempt %d of delivery %s to be due %v after its snooze at %v; saw %v",
 			attempt.Number, attempt.DeliveryID, delay, h.returnedAt, attempt.Due)

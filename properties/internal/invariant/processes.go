@@ -55,6 +55,7 @@ type Engine struct {
 	// engine has written its options into a subscription, which it may do although Subscribe fails.
 	subscribedAt  map[string]time.Duration
 	storedOptions bool
+	endless       []string // the topics to which it has subscribed without a limit of retries
 	// opened and until are when it was opened, and when it or its process first began to close.
 	// until is zero before that, and after a crash.
 	opened, until time.Duration
@@ -163,6 +164,9 @@ func (s *State) subscribed(event *journal.Event, subscription *journal.Subscript
 		if engine.Process == event.Process && engine.Group == subscription.Group {
 			engine.Limits = append(engine.Limits, Limit{subscription.Topic, subscription.Concurrency})
 			engine.subscribedAt[subscription.Topic] = event.Time
+			if subscription.MaxRetries == noRetryLimit {
+				engine.endless = append(engine.endless, subscription.Topic)
+			}
 			return
 		}
 	}
