@@ -25,7 +25,7 @@ func TestTheBacklogCountsRestampedEventsThatHaveNoDelivery(t *testing.T) {
 			ConsumerGroup: "billing", DiscoveryBatch: 2, OnError: func(error) {},
 			Store: refusingStore{p.Store(), 13, func(c store.Command) bool {
 				if c.Point != protocol.DeliveryCreate {
-					return false
+					return isPublishersUnmark(c)
 				}
 				creates++
 				return !recovered && (creates == 1 || creates > 3)
@@ -55,7 +55,8 @@ func TestTheBacklogIsNotEmptyWhileRestampedEventsAreUnchecked(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{
 			ConsumerGroup: "billing", DiscoveryBatch: 300, PollInterval: time.Hour,
-			ChangeStreams: engine.ChangeStreamsDisabled,
+			ChangeStreams: engine.ChangeStreamsDisabled, OnError: func(error) {},
+			Store: refusingStore{p.Store(), 13, isPublishersUnmark},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -140,3 +141,6 @@ func TestARestampDoesNotResetTheAgeOfTheBacklog(t *testing.T) {
 		}
 	})
 }
+
+// isPublishersUnmark matches the command without which keyed events in a backlog are restamped.
+func isPublishersUnmark(c store.Command) bool { return c.Point == protocol.EventSettle && c.Multi }

@@ -76,6 +76,11 @@ type Options struct {
 	// expected process pause and database outage. Default 30 s, at least 30 ms, at most 24 h.
 	LockTimeout time.Duration
 	// Workers is how many handlers run at once in this process. Default 4, at most 10,000.
+	//
+	// So that slow handlers cannot take all workers, a spare one serves only a topic that has none.
+	// By default, each of the second to fifth topic adds a spare worker to the 4. If you set
+	// Workers, the last of them is spare in a process with several topics, unless each concurrent
+	// topic has its own SubscribeOptions.MaxConcurrency.
 	Workers int
 	// ChangeStreams defaults to ChangeStreamsAuto.
 	ChangeStreams ChangeStreams

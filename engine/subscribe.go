@@ -52,11 +52,13 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 		e.listen()
 		s.topic, err = e.topics.Subscribe(ctx, t.name, subscription.Request{
 			Policy: policy, Truncated: truncated, Replaces: options.Replaces, DefaultStart: defaultStart, Replica: replica,
-			MaxConcurrency: options.MaxConcurrency, Timeout: timeout, DefaultTimeout: asked.Timeout == 0,
+			MaxConcurrency: options.MaxConcurrency, DefaultConcurrency: asked.MaxConcurrency == 0,
+			Timeout: timeout, DefaultTimeout: asked.Timeout == 0,
 			Handler: e.withGuardLimits(timeout, untyped(e, handler)),
 		})
 		if err == nil {
 			s.options.adopt(s.topic.RetryPolicy())
+			e.addSpareWorker()
 			e.poller.PollNow() // for events, and for what crashes left behind
 		}
 	})

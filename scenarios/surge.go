@@ -106,12 +106,32 @@ func (s *surge) capacity(topic TopicLoad) map[string]int {
 		switch {
 		case sub.topic != topic.Name:
 		case !ordered:
-			byGroup[sub.group] += sub.slots
+			byGroup[sub.group] += min(sub.slots, s.sharedWorkers(sub))
 		default:
 			byGroup[sub.group] = 1
 		}
 	}
 	return byGroup
+}
+
+// sharedWorkers returns how many workers one topic can get in a subscriber's process: see
+// engine.Options.Workers.
+func (s *surge) sharedWorkers(of subscriber) int {
+	workers, topics, mayTakeAll := cmp.Or(s.workload.Workers, defaultWorkers), 0, false
+	for _, topic := range s.workload.Topics {
+		isIt := func(sub subscriber) bool { return sub.process == of.process && sub.topic == topic.Name }
+		if of.group == successorGroup {
+			topic = topic.inSuccessor()
+		}
+		if slices.ContainsFunc(s.subscribers, isIt) {
+			topics++
+			mayTakeAll = mayTakeAll || (!topic.isOrdered() && topic.Options.MaxConcurrency == 0)
+		}
+	}
+	if s.workload.Workers > 1 && topics > 1 && mayTakeAll {
+		return workers - 1
+	}
+	return workers
 }
 
 // run sends waves until each topic has had an undisturbed one. The topics take turns, because they

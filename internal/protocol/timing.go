@@ -30,6 +30,8 @@ const (
 	MaxEndingDelay = 50 * time.Millisecond
 	// CandidateLifetime is how long batched claims pick from the result of one scan.
 	CandidateLifetime = time.Second
+	// BackgroundTimeout is how long the engine first waits for the answer to a command of its own.
+	BackgroundTimeout = 10 * time.Second
 	// CloseGrace is how long Close waits for the handlers that it has cancelled.
 	CloseGrace = time.Second
 	// CollectInterval is the longest time between two passes of the collector.

@@ -97,6 +97,7 @@ func (e *Executor) stateOf(topic *subscription.Topic) *topicState {
 // Work is one worker. It runs attempts until the process closes.
 func (e *Executor) Work() {
 	owner := lifecycle.NewOwner(e.Host.NewID())
+	e.hints.Join()
 	failures := 0
 	for {
 		ticket, ok := e.hints.Take(e.pollerHints.Flush)

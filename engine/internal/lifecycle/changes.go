@@ -48,6 +48,19 @@ func (c *Commands) Changes(topics []string, after, until bson.DateTime, limit in
 	}
 }
 
+// StillQueued finds the deliveries of some topics that an operator has skipped or dismissed after a
+// date, and that are still in the queues of their keys.
+func (c *Commands) StillQueued(topics []string, after bson.DateTime) store.Command {
+	return store.Command{
+		Point: protocol.ReconcileChanges, Kind: store.Find, Collection: c.Deliveries, Hint: IndexEnded,
+		Filter: bson.D{
+			c.ofGroup, in("topic", topics), is("status", Error), is("expiresAt", absent),
+			is("updatedAt", bson.D{is("$gt", after)}), is(QueuedKey, present),
+		},
+		Projection: Ascending("topic", OrderingKey),
+	}
+}
+
 // DecodeChanges decodes the result of Changes.
 func DecodeChanges(found []bson.D) []Change {
 	return Map(found, func(stored bson.D) Change {

@@ -99,6 +99,7 @@
 //	Mark                  stamp           a marked event: every scan finds it
 //	RestampMarked         stamp, marked   a marked event
 //	Unmark                stamp, marked   an event with a confirmed stamp
+//	UnmarkTimely          stamp, marked   the same
 //
 // Retention, and the start of new groups (collection.go, coordination.go):
 //

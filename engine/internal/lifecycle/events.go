@@ -179,6 +179,16 @@ func (c *Commands) Unmark(events []*Event) store.Command {
 	return c.updateMarked(protocol.EventSettle, events, func(bson.Timestamp) bson.D { return bson.D{unset("unsettled")} })
 }
 
+// UnmarkTimely confirms the stamps of marked events whose publisher has seen them visible in time.
+// It leaves an event that has got a later stamp since.
+func (c *Commands) UnmarkTimely(ids []string, until bson.Timestamp) store.Command {
+	return store.Command{
+		Point: protocol.EventSettle, Kind: store.Update, Collection: c.Events, Multi: true, Hint: indexID,
+		Filter: bson.D{in("_id", ids), isMarked, is("sequence", bson.D{is("$lte", until)}), is("firstSequence", absent)},
+		Update: bson.D{unset("unsettled")},
+	}
+}
+
 func (c *Commands) updateMarked(point store.Point, events []*Event, update func(stamp bson.Timestamp) bson.D) store.Command {
 	statements := Map(events, func(event *Event) store.Statement {
 		stamp := cmp.Or(event.Restamped, event.Sequence)

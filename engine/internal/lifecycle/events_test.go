@@ -66,6 +66,8 @@ func TestUpdatesOfEvents(t *testing.T) {
 		{name: "mark", command: commands.Mark(event), target: stamped, changes: doc{"unsettled": true}, misses: changed},
 		{name: "restamp marked", command: commands.RestampMarked(both), target: marked, changes: restamped,
 			also: []doc{{"_id": "f"}}, misses: unmarked},
+		{name: "unmark timely", command: commands.UnmarkTimely([]string{"e", "f"}, stamp(5)), target: marked, changes: doc{"unsettled": nil},
+			also: []doc{{"_id": "f"}}, misses: []doc{{"_id": "x"}, {"sequence": stamp(6)}, {"firstSequence": stamp(4)}, {"unsettled": nil}}},
 		{name: "unmark", command: commands.Unmark(both), target: marked, changes: doc{"unsettled": nil},
 			also: []doc{{"_id": "f"}}, misses: unmarked},
 	})

@@ -1,6 +1,7 @@
 package maintenance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -48,9 +49,37 @@ func (m *Maintenance) repairChanges(ctx context.Context, checked lifecycle.Check
 	for topics := range sizes.Chunk(m.Sizes, sizes.RecentTopics, topicsPerSort, dated) {
 		found, repairErr := m.repairChangesOf(ctx, topics, checked)
 		all = all.merge(found)
-		err = errors.Join(err, repairErr)
+		err = errors.Join(err, repairErr, m.freeKeys(ctx, topics, checked))
 	}
 	return all, err
+}
+
+// freeKeys starts the next heads of the keys that an operator has freed in a transaction. Such a
+// change becomes visible only with the commit, when its date may have been passed. MongoDB ends a
+// transaction after a minute by default, and the audit allows an event as long as this does.
+func (m *Maintenance) freeKeys(ctx context.Context, topics []*subscription.Topic, checked lifecycle.Checked) error {
+	var names []string
+	from := checked.Now
+	for _, topic := range topics {
+		if topic.Policy.ByKey {
+			names = append(names, topic.Name)
+			from = min(from, cmp.Or(ifPast(topic.Scans.FreedUntil, checked.Now), checkedUntil(topic, checked)))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	reply, err := m.Run(ctx, m.Commands.StillQueued(names, lifecycle.After(from, -protocol.AuditWindow)))
+	if err == nil {
+		err = m.Promote(ctx, lifecycle.DecodeDeliveries(reply.Documents))
+	}
+	if err != nil {
+		return err
+	}
+	for _, topic := range topics {
+		topic.Scans.FreedUntil = checked.Now
+	}
+	return nil
 }
 
 // checkedUntil returns the date up to which the group, or this process's scan, has checked a

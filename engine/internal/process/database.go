@@ -106,7 +106,14 @@ func (p *Process) roundTrip(ctx context.Context, command store.Command) (store.R
 		c.send = func() { c.reply, c.err = p.Store.Run(c.ctx, c.command) }
 	}
 	c.ctx, c.command = ctx, command
-	p.Host.GiveWay(c.send)
+	if p.isBackground(ctx, &command) {
+		c.command.Timeout = p.timeoutOf(command.Point)
+		sent := p.Now()
+		p.Host.GiveWay(c.send)
+		p.adaptTimeout(command.Point, p.Now()-sent, c.err)
+	} else {
+		p.Host.GiveWay(c.send)
+	}
 
 	reply, err := c.reply, c.err
 	p.observeClusterTime(reply.Time)

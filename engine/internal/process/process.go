@@ -79,6 +79,7 @@ type Process struct {
 	lastErrorAt    time.Duration
 	clock          serverClock
 	missingIndexes map[string]time.Duration // by name: until when the index is not hinted
+	doublings      map[store.Point]int      // see adaptTimeout
 	spare          []*call
 }
 
@@ -91,6 +92,7 @@ func New(config Config) *Process {
 		taskEnded:      config.Host.NewSignal(),
 		Indexes:        noKeeper{},
 		RenamedIndexes: map[string]bool{},
+		doublings:      map[store.Point]int{},
 		missingIndexes: map[string]time.Duration{},
 	}
 	p.Context, p.cancel = context.WithCancelCause(context.Background())

@@ -94,7 +94,12 @@ func (p *Publisher) publishBatch(ctx context.Context, topic string, messages []M
 	sent := p.Now()
 	visible, someExisted, err := p.storeBatch(ctx, events)
 	// If the reply came quickly, no stamp can be late. Stamps have a resolution of one second.
-	if write := p.write(sent, visible); err == nil && len(unkeyed) > 0 && write.Took >= (discovery.Window-1)*time.Second {
+	write := p.write(sent, visible)
+	switch isQuick := write.Took < (discovery.Window-1)*time.Second; {
+	case err != nil:
+	case isQuick && !someExisted:
+		p.settleLater(keyed, visible)
+	case !isQuick && len(unkeyed) > 0:
 		err = afterStoring(p.restampLate(ctx, unkeyed, write))
 	}
 	known = knownKeys{}

@@ -25,6 +25,11 @@ type Publisher struct {
 	*process.Process
 	// OnPublished is called for each event that was stored outside a transaction.
 	OnPublished func(topic, id string)
+
+	timely      []string       // the events that Settle is to unmark
+	timelySince time.Duration  // when the first was noted
+	timelyUntil bson.Timestamp // none has a later stamp
+	isSettling  bool
 }
 
 // Message is an encoded event that has no ID yet.

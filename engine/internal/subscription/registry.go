@@ -72,12 +72,13 @@ type Request struct {
 	Policy   lifecycle.Policy
 	Replaces string // a consumer group, or empty
 	// DefaultStart says that OffsetReset was not set: see start.
-	DefaultStart   bool
-	Replica        lifecycle.ReplicaOptions
-	MaxConcurrency int
-	Timeout        time.Duration
-	DefaultTimeout bool
-	Handler        Handler
+	DefaultStart       bool
+	Replica            lifecycle.ReplicaOptions
+	MaxConcurrency     int
+	DefaultConcurrency bool
+	Timeout            time.Duration
+	DefaultTimeout     bool
+	Handler            Handler
 	// Truncated is Policy as earlier releases have stored it, with a tiny delay rounded to 0.
 	Truncated lifecycle.Policy
 }
@@ -116,6 +117,7 @@ func (r *Registry) Subscribe(ctx context.Context, name string, request Request) 
 	topic.Timeout, topic.Handler = request.Timeout, request.Handler
 	topic.Replica, topic.DefaultTimeout = request.Replica, request.DefaultTimeout
 	topic.Wanted = request.Policy
+	topic.DefaultConcurrency = request.DefaultConcurrency
 	r.activate(topic, stored)
 	return topic, nil
 }

@@ -19,13 +19,14 @@ type Handler func(ctx context.Context, event lifecycle.Event, attempt lifecycle.
 // Topic is a process's state for one topic. It outlives Unsubscribe, so that handlers that still
 // run keep counting against MaxConcurrency. Times are monotonic.
 type Topic struct {
-	Name           string
-	Subscribed     bool
-	Unordered      bool
-	MaxConcurrency int
-	Timeout        time.Duration // of a handler; zero for none
-	DefaultTimeout bool          // the user has not chosen it, so it is no ordinary failure
-	Handler        Handler
+	Name               string
+	Subscribed         bool
+	Unordered          bool
+	MaxConcurrency     int
+	DefaultConcurrency bool          // the user has not chosen MaxConcurrency
+	Timeout            time.Duration // of a handler; zero for none
+	DefaultTimeout     bool          // the user has not chosen it, so it is no ordinary failure
+	Handler            Handler
 
 	// The group's subscription, as last read.
 	ID           string
@@ -58,6 +59,7 @@ type Scans struct {
 	LegacyScanned bool           // legacy events were scanned since Subscribe
 	LegacyBlocked bool           // a legacy scan found the discovery lease taken
 	RepairedUntil bson.DateTime  // a scan has checked all deliveries that had changed by then
+	FreedUntil    bson.DateTime  // the keys that operators had freed by then have their heads
 	Auditing      bool           // the topic is queued for the audit
 }
 

@@ -30,6 +30,10 @@ const (
 // A successful speculative claim triggers another. An empty search cancels all tickets except those
 // added since this one was taken.
 func (w *Workers) Search(t Ticket, claim func(*subscription.Topic) Claimed) {
+	if t.isSpare {
+		w.searchUnserved(t, claim)
+		return
+	}
 	var failed []*subscription.Topic
 	for _, topic := range w.byPriority(t) {
 		if w.priority(topic) == skipped {
@@ -131,6 +135,5 @@ func (w *Workers) CountClaim() { w.claims++ }
 // OthersStarve reports whether work may be waiting in a topic that has no worker. An ordered topic
 // can use only one worker, so it does not yield to topics that already have one.
 func (w *Workers) OthersStarve() bool {
-	starves := func(other *subscription.Topic) bool { return other.Subscribed && w.priority(other) == unserved }
-	return len(w.offers) > 0 || w.hasTickets() && slices.ContainsFunc(w.topics.Topics, starves)
+	return len(w.offers) > 0 || (w.hasTickets() && w.hasUnserved())
 }

@@ -24,11 +24,11 @@ const maxKnown = 10_000
 // Workers decides when an idle worker tries to claim. This file has the wake-ups and the tickets
 // that they yield, and search.go what a worker does with its ticket.
 type Workers struct {
-	topics *subscription.Registry
-	hints  map[*subscription.Topic]*topicHints
-	signal host.Signal
-	idle   int
-	offers []*Offer
+	topics        *subscription.Registry
+	hints         map[*subscription.Topic]*topicHints
+	signal        host.Signal
+	started, idle int // workers
+	offers        []*Offer
 
 	// known has the topic of each attempt that this process has made claimable, until a worker
 	// takes a ticket for it.
@@ -76,6 +76,7 @@ type Ticket struct {
 	Offer *Offer
 
 	topic          *subscription.Topic // of a known attempt
+	isSpare        bool                // see spare.go
 	added, wakeups int                 // the counters of Workers when the ticket was taken
 }
 
@@ -144,26 +145,36 @@ func (w *Workers) Interrupt() { w.signal.Broadcast() }
 
 func (w *Workers) hasTickets() bool { return w.HasKnown() || w.maybe || len(w.offers) > 0 }
 
+// hasWork reports whether the worker that calls Take has a reason to claim.
+func (w *Workers) hasWork() bool {
+	if w.isSpare() {
+		return len(w.offers) > 0 || w.hasUnserved()
+	}
+	return w.hasTickets()
+}
+
 // HasKnown reports whether known attempts wait for a worker.
 func (w *Workers) HasKnown() bool { return len(w.known) > 0 }
 
 // HasIdle reports whether a worker waits for a ticket.
 func (w *Workers) HasIdle() bool { return w.idle > 0 }
 
-// Free is the number of idle workers less the number of waiting tickets.
+// Free is the number of idle workers that are not spare, less the number of waiting tickets.
 func (w *Workers) Free() int {
 	tickets := len(w.known) + len(w.offers)
 	if w.maybe {
 		tickets++
 	}
-	return w.idle - tickets
+	return w.idle - max(0, w.started-w.shared()) - tickets
 }
 
 // Take waits for the next ticket, and calls beforeWaiting whenever there is none. It returns false
 // once the process closes and no offer is left.
 func (w *Workers) Take(beforeWaiting func()) (t Ticket, ok bool) {
-	for !w.topics.Closing && !w.hasTickets() {
-		beforeWaiting()
+	for !w.topics.Closing && !w.hasWork() {
+		if !w.isSpare() {
+			beforeWaiting()
+		}
 		w.idle++
 		w.signal.Wait(context.Background(), -1)
 		w.idle--
@@ -174,6 +185,8 @@ func (w *Workers) Take(beforeWaiting func()) (t Ticket, ok bool) {
 		t.Offer, w.offers = w.offers[0], w.offers[1:]
 	case w.topics.Closing:
 		return t, false
+	case w.isSpare():
+		t.isSpare = true
 	case w.HasKnown():
 		t.topic, w.known = w.known[0], w.known[1:]
 	default:

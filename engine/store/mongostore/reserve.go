@@ -1,7 +1,8 @@
 package mongostore
 
 // The driver serves the commands that wait for a connection in order. If the application has filled
-// the pool with slow commands, a heartbeat would wait behind them until its lease has expired.
+// the pool with slow commands, a heartbeat would wait behind them until its lease has expired, and
+// no next event would start.
 
 import (
 	"context"
@@ -24,7 +25,7 @@ import (
 
 const reserveSize = 8 // connections to each server
 
-// reserve is a second client for the commands that keep a lease, while the pool of the user's
+// reserve is a second client for the engine's own commands, while the pool of the user's
 // client is full. A Store is never closed, so the reserve disconnects by itself: when it has not
 // been needed for a while, or when the user's client does.
 type reserve struct {
