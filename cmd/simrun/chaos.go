@@ -96,8 +96,8 @@ func defineService(f flagSet, s *chaos.Config) {
 	f.text(&s.Database, "database", "NAME", "database to use and keep; it must have no documents")
 	routes := &s.Service.Routes
 	f.custom("url-env", "NAME", "", "variable that gets the URL of the recording provider; repeatable", routes.AddVariable)
-	f.custom("mock", "HOST=URL", "", "your server, which answers a host or a --url-env; repeatable", routes.AddMock)
-	f.custom("allow", "HOST[:PORT]", "", "let your service connect there, unrecorded; repeatable", routes.Allow)
+	f.custom("mock", "HOST[:PORT]=URL", "", "your server, which answers a host or a --url-env; repeatable", routes.AddMock)
+	f.custom("allow", "HOST[:PORT]", "", "let your service reach that, or a Unix socket, unrecorded; repeatable", routes.Allow)
 	f.custom("idempotency-header", "NAME", "", "header with an idempotency key, beside Idempotency-Key; repeatable", routes.AddKeyHeader)
 	f.custom("idempotency-field", "NAME", "", "field of a body or a query with an idempotency key; repeatable", routes.AddKeyField)
 	f.toggle(&s.Service.Unguarded, "unguarded", "run even if direct calls to real providers cannot be stopped")

@@ -36,7 +36,7 @@ func TestADoubledChargeFailsOnMongoDB(t *testing.T) {
 	expectNoChaosDatabase(t, uri)
 }
 
-// wantFixed runs a table on a copy of an example for Node, in a network that has only loopback. It
+// wantFixed runs a table on a copy of an example for Node, in a network with no way out. It
 // must fail with some texts, and pass once the first diff of a page is applied.
 func wantFixed(t *testing.T, example, page string, wantFailure ...string) (failed, passed string) {
 	t.Helper()
@@ -120,13 +120,18 @@ func standIn(t *testing.T) (server *httptest.Server, calls *atomic.Int64, worker
 
 func TestADirectConnectionIsRecordedUnlessItIsExcepted(t *testing.T) {
 	t.Parallel()
+	if !loopback.Only(t) {
+		return
+	}
 	server, calls, direct := standIn(t)
 	address := server.Listener.Addr().String()
 	only := []string{"--only", "crash-after-side-effect"}
 
-	wantParts(t, wantJobsTable(t, exitViolated, direct, only...), "FAIL  doubled in POST localhost/charges")
-	if calls.Swap(0) == 0 {
-		t.Error("the mock on loopback was not asked")
+	wantParts(t, wantJobsTable(t, exitViolated, direct, only...), "FAIL  doubled in POST localhost/charges", "since no --mock names it: localhost:")
+	expectChaos(t, exitHolds, "since no --mock names it: localhost:",
+		"--worker", service(t, direct...), "--workers", "2", "--duration", "1s", "--publish", "order.created={}")
+	if calls.Load() > 0 {
+		t.Error("a server that nobody has named was asked")
 	}
 	routed := []string{"-silent", "-charge", "plain", "-provider", "$PAY_URL"}
 	out := wantJobsTable(t, exitViolated, routed, append(only, "--url-env", "PAY_URL", "--mock", "PAY_URL="+server.URL)...)

@@ -53,6 +53,7 @@ type Report struct {
 	assumptions []string        // see study.Study.Assumptions
 	doubt       string          // why a pass holds only in part, or ""
 	provisos    []string        // which end the line of a pass
+	connections []string        // see Config.connections
 	unknown     map[string]int  // the service's commands that were not recognized
 }
 
@@ -240,7 +241,7 @@ func (r *Report) limits() (all []string) {
 	if r.ofService && !r.sawHandlers && !r.isForeign {
 		all = append(all, "Handlers were not judged: "+invisibleHandlers)
 	}
-	return all
+	return append(all, r.connections...)
 }
 
 // printRemarks says what limits the verdict on the results.

@@ -117,7 +117,7 @@ func (t *Table) conclude(service *study.Study, result *TableReport) {
 	if err := seccomp.Available(); err != nil && !t.Service.IsBuiltIn() {
 		t.unchecked(result, "direct connections", notCheckedPrefix+"a call that ignores the proxy variables is neither stopped nor seen: "+err.Error())
 	}
-	result.provisos = t.provisos(service.Assumptions())
+	result.assumptions = service.Assumptions()
 }
 
 // unchecked adds the report of something that no row has checked.

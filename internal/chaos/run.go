@@ -19,6 +19,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
 	"github.com/fencepost-sim/fencepost/internal/chaos/storm"
 	"github.com/fencepost-sim/fencepost/internal/chaos/study"
+	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -107,6 +108,7 @@ func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
 	warnings.moveTo(report)
 	report.countUnknown()
 	report.provisos = c.provisos(report.assumptions)
+	report.connections = c.connections()
 	if note := report.knownNote(); note != "" {
 		report.warn(note)
 	}
@@ -114,9 +116,27 @@ func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
 		if report.Result.Note != "" {
 			err = fmt.Errorf("%w\nWarning: %s", err, report.Result.Note)
 		}
-		return nil, err
+		return nil, c.withConnections(err)
 	}
 	return report, report.conclude(out)
+}
+
+// connections returns a sentence for each way in which connections were treated that are no
+// recorded calls. All runs must have ended.
+func (c *Config) connections() (sentences []string) {
+	notes, _ := c.Service.Routes.Notes()
+	for _, note := range notes {
+		sentences = append(sentences, strings.ToUpper(note[:1])+inert.Text(note[1:]))
+	}
+	return sentences
+}
+
+// withConnections adds those sentences to an error, since a refusal may be why a worker has failed.
+func (c *Config) withConnections(err error) error {
+	for _, sentence := range c.connections() {
+		err = fmt.Errorf("%w\n%s", err, sentence)
+	}
+	return err
 }
 
 // masked hides the service's secrets, which a journal may have in any document.
@@ -153,6 +173,9 @@ func (c *Config) provisos(assumptions []string) []string {
 	sentences := assumptions
 	if hosts := c.Service.Routes.Uncovered(); len(hosts) > 0 {
 		sentences = append(sentences, "It does not cover what the workers do at "+strings.Join(hosts, ", ")+", because of --allow")
+	}
+	if _, gaps := c.Service.Routes.Notes(); len(gaps) > 0 {
+		sentences = append(sentences, "It does not cover "+inert.Text(strings.Join(gaps, ", ")))
 	}
 	if c.Service.Unguarded {
 		sentences = append(sentences, "It does not cover calls that have bypassed the proxy, because of --unguarded")

@@ -44,6 +44,7 @@ type TableReport struct {
 	description string   // of a foreign queue
 	guarantees  []string // a line for each
 	scope       []string // see study.Study.Scope
+	assumptions []string // see study.Study.Assumptions
 	provisos    []string // see Config.provisos
 	doubts      []string // why a pass holds only in part
 	limits      []string // of all rows; see Report.limits
@@ -126,8 +127,10 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 		options.Warn("could not stop the database: " + err.Error())
 	}
 	if err != nil {
-		return nil, err
+		return nil, t.withConnections(err)
 	}
+	result.scope = append(result.scope, t.connections()...)
+	result.provisos = t.provisos(result.assumptions)
 	if unmatched := t.Known.unmatched(); len(unmatched) > 0 && t.Only == "" && ctx.Err() == nil {
 		options.Warn("these known failures have not occurred: " + strings.Join(unmatched, ", "))
 	}

@@ -63,9 +63,6 @@ func (b *Bench) Jobs() int { return max(1, b.trial.Load().Events) }
 // IsOfProtocol reports whether a collection is one of the protocol's.
 func (b *Bench) IsOfProtocol(collection string) bool { return b.run.Journal.Owns(collection) }
 
-// Distrusted lists the hosts whose TLS connections the workers have closed without a request.
-func (b *Bench) Distrusted() []string { return b.run.Provider.Distrusted() }
-
 // Close stops the workers, and drops a database that the user has not named.
 func (b *Bench) Close() error {
 	if b.run.Context.Err() == nil {

@@ -141,7 +141,7 @@ func (c *Clock) begin(call *seccomp.Call) seccomp.Answer {
 	if isAbsolute && unix.ClockGettime(id, &now) == nil {
 		left -= time.Duration(now.Nano()) + c.Skipped()
 	}
-	isRestart := timeoutFormats[call.Syscall].countsDown && w.isInterrupted && w.call == *call && left < w.left
+	isRestart := timeoutFormats[call.Syscall].countsDown && w.isInterrupted && w.call.Syscall == call.Syscall && w.call.Args == call.Args && left < w.left
 	if !isRestart {
 		w.end()
 		w.call = *call

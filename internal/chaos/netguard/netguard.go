@@ -1,22 +1,35 @@
-// Package netguard decides where the connections of a child process and its descendants go. A
-// client that ignores the proxy variables would otherwise reach a real provider, unseen.
+// Package netguard decides where the sockets of a child process and its descendants lead. A client
+// that ignores the proxy variables would otherwise reach a real provider, unseen.
 //
-// It changes the address that a process gives to connect(2) or bind(2), through package seccomp.
-// It does not see Unix sockets, io_uring, UDP other than DNS, or a program that a daemon such as
-// Docker starts.
+// It denies what it does not know. Through package seccomp it changes the addresses of TCP and UDP,
+// and refuses other programs' Unix sockets, every further kind of socket, and io_uring. It does not
+// see files, or a program that a daemon such as Docker starts.
 package netguard
 
 import "net/netip"
 
-// Policy has the decisions about one process. Each function returns the address to use instead,
-// which is the given one or else one of IPv4. The zero address refuses the call.
+// Policy has the decisions about one process. Each function of an address returns the one to use
+// instead, which is the given one or else one of IPv4. The zero address refuses the call.
 type Policy struct {
 	// Connect decides about a TCP connection.
 	Connect func(to netip.AddrPort) netip.AddrPort
 	// Listen decides about a TCP socket that asks for a fixed port.
 	Listen func(at netip.AddrPort) netip.AddrPort
+	// Send decides about UDP other than DNS. It is also asked about a socket that never sends, since
+	// programs connect one to learn their own address.
+	Send func(to netip.AddrPort) netip.AddrPort
 	// Resolver gets the DNS queries over UDP.
 	Resolver netip.AddrPort
+	// AllowsUnix decides about a Unix socket that is not among Own. An abstract name begins with @.
+	AllowsUnix func(path string) bool
+	// Own gets the sockets that the process binds. Processes that share it may reach each other.
+	Own *Sockets
+	// Refused gets the name of each thing that the guard refuses by itself, such as IOURing.
+	Refused func(what string)
 	// Blind gets the reason why an address could not be read or changed. That call is refused.
 	Blind func(error)
 }
+
+// IOURing is refused because it connects without a system call. Docker refuses it too, so clients
+// fall back to epoll.
+const IOURing = "io_uring"

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
+	"github.com/fencepost-sim/fencepost/internal/testutil/loopback"
 )
 
 // clients has what the test binary does with an address as a child. It prints the result.
@@ -57,6 +58,9 @@ func listen(t *testing.T) netip.AddrPort {
 }
 
 func TestThePolicyDecidesAboutTheSocketsOfAGrandchild(t *testing.T) {
+	if !loopback.Only(t) {
+		return
+	}
 	if err := seccomp.Available(); err != nil {
 		t.Skip(err)
 	}
@@ -82,7 +86,7 @@ func TestThePolicyDecidesAboutTheSocketsOfAGrandchild(t *testing.T) {
 		client := exec.Command("sh", "-c", `"$0" "$@"; exit $?`, os.Args[0], c.client, asked.String())
 		out := &strings.Builder{}
 		client.Stdout = out
-		if _, err := seccomp.Start(client, Policy{Connect: decide, Listen: decide}.Rules(), client.Start); err != nil {
+		if _, err := seccomp.Start(client, Policy{Connect: decide, Listen: decide, Own: &Sockets{}}.Rules(), client.Start); err != nil {
 			t.Fatal(err)
 		}
 		if err := client.Wait(); err != nil || out.String() != fmt.Sprint(c.want) {

@@ -109,7 +109,7 @@ func Start(ctx context.Context, options Options, workers int, director Director)
 	if s := options.Service; !s.IsBuiltIn() || options.HasTrials {
 		options.Network = &rig.Network{
 			Routes: &s.Routes, Settings: slices.Concat(s.Workers, []string{s.Publisher, s.Load}, os.Environ()),
-			URIVariable: cmp.Or(s.URIVariable, rig.URIVariable), Unguarded: s.Unguarded, RecordsLoopback: options.HasTrials,
+			URIVariable: cmp.Or(s.URIVariable, rig.URIVariable), Unguarded: s.Unguarded,
 		}
 	}
 	options.Names = cmp.Or(options.Names, &mongocmd.Names{})

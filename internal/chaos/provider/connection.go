@@ -17,42 +17,84 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 )
 
 // requestLine matches the first four bytes of HTTP/1, and of HTTP/2.
-var requestLine = regexp.MustCompile(`^(GET |PUT |POST|HEAD|DELE|PATC|OPTI|PRI )`)
+var requestLine = regexp.MustCompile(`^(GET |PUT |POST|HEAD|DELE|PATC|OPTI|CONN|PRI )`)
+
+// socksGreeting matches the first bytes of SOCKS 4 and 5.
+var socksGreeting = regexp.MustCompile(`^(\x04\x01|\x05[\x01-\x09])`)
 
 // tlsHandshake is the first byte of a TLS connection.
 const tlsHandshake = 0x16
+
+// The advice for a call that cannot be recorded. It never names the address for --allow, since a
+// real database or a proxy may be there.
+const (
+	trustAdvice = "let its client trust the certificates in $SSL_CERT_FILE, or give it a URL with --url-env NAME"
+	ownAdvice   = "turn that off, or start a stand-in for this test alone, point your service at it, and name the stand-in with --allow"
+)
 
 // serveConnection serves a connection to a host and a port until it closes.
 func (e *Endpoint) serveConnection(conn net.Conn, host, port string) {
 	defer conn.Close()
 	defer context.AfterFunc(e.ctx, func() { _ = conn.Close() })()
+	if port == dnsPort {
+		e.provider.serveStream(conn)
+		return
+	}
 	origin := &url.URL{Scheme: "http", Host: net.JoinHostPort(host, port)}
 	client, first, isSilent := e.peek(conn, port, false)
 	if len(first) > 0 && first[0] == tlsHandshake {
 		origin.Scheme = "https"
-		secure := tls.Server(client, e.provider.tlsConfig(host))
-		err := secure.HandshakeContext(e.ctx)
-		host = cmp.Or(secure.ConnectionState().ServerName, host)
-		first = nil
-		if err == nil {
-			client, first, isSilent = e.peek(secure, port, true)
+		secure, name := e.handshake(client, host, port)
+		if secure == nil {
+			return
 		}
-		if e.provider.isDistrusted(host, err, len(first) > 0 || isSilent) {
-			e.reportUnlessClosed(fmt.Errorf("TLS to %s:%s has failed, as it does if the client has its own certificates", host, port))
-		}
+		host = name
+		client, first, isSilent = e.peek(secure, port, true)
+		e.noteTLS(host, len(first) > 0 || isSilent)
 	}
+	name := nameOf(host, port)
 	switch {
-	case isSilent && e.serveMail(client, host, origin.Scheme == "https"):
+	case isSilent && e.serveMail(client, host, port, origin.Scheme == "https"):
 	case requestLine.Match(first):
-		server := newServer(func(w http.ResponseWriter, request *http.Request) { e.serveOrigin(w, request, origin) })
+		server := newServer(func(w http.ResponseWriter, request *http.Request) { e.serveDirect(w, request, origin) })
 		_ = server.Serve(listenerOf(client)) // it ends with net.ErrClosed
+	case socksGreeting.Match(first):
+		e.reportUnlessClosed(fmt.Errorf("a connection to %s is for a SOCKS proxy; turn that setting of its client off", name))
 	case len(first) >= 4 || (isSilent && !slices.Contains(mailPorts, port) && client.hasSpoken()):
-		e.reportUnlessClosed(fmt.Errorf("a connection to %s:%s is not HTTP, gRPC or SMTP", host, port))
+		e.reportUnlessClosed(fmt.Errorf("a connection to %s is not HTTP, gRPC or SMTP; %s", name, ownAdvice))
+	case isSilent && !slices.Contains(mailPorts, port): // as a client of MySQL does
+		e.provider.routes.Note(unused, name)
 	}
+}
+
+// handshake opens TLS, and returns the host that the client has asked for. secure is nil if the
+// handshake fails.
+func (e *Endpoint) handshake(client *bufferedConn, host, port string) (secure *tls.Conn, name string) {
+	hasCertificate := false
+	secure = tls.Server(client, e.provider.tlsConfig(host, func() { hasCertificate = !client.hasHungUp() }))
+	err := secure.HandshakeContext(e.ctx)
+	name = cmp.Or(secure.ConnectionState().ServerName, host)
+	if err == nil {
+		return secure, name
+	}
+	hasGivenUp := !hasCertificate || errors.Is(err, syscall.ECONNRESET) // it has not read the certificate
+	if !hasGivenUp && !e.noteTLS(name, false) && isRejection(err) {
+		e.reportUnlessClosed(fmt.Errorf("TLS to %s:%s has failed, as it does if the client has its own certificates; %s", name, port, trustAdvice))
+	}
+	return nil, name
+}
+
+// isRejection reports whether a handshake has ended with an alert, other than that of a client that
+// cancels. OpenSSL does not encrypt its alert, which makes that a local error.
+func isRejection(err error) bool {
+	const userCanceled = tls.AlertError(90)
+	alert, ok := errors.AsType[*net.OpError](err)
+	return ok && (alert.Op == "remote error" || alert.Op == "local error") && alert.Err.Error() != userCanceled.Error()
 }
 
 // A client of SMTP waits for a greeting, and so does one of HTTP that has connected ahead of its
@@ -90,35 +132,6 @@ func (p *Provider) speaksHTTP(port string) bool {
 	return ok
 }
 
-// isDistrusted takes the result of a TLS connection, and reports whether its client rejects the
-// certificate. Some clients say so. Others only hang up, as one does that gives a call up, so that
-// must happen several times, and no call must ever have come.
-func (p *Provider) isDistrusted(host string, handshakeErr error, isUsed bool) bool {
-	const maxUnused = 3
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if isUsed || p.handshakes[host] < 0 {
-		p.handshakes[host] = -1
-		return false
-	}
-	p.handshakes[host]++
-	alert, ok := errors.AsType[*net.OpError](handshakeErr)
-	return p.handshakes[host] >= maxUnused || (ok && (alert.Op == "remote error" || alert.Op == "local error"))
-}
-
-// Distrusted lists the hosts to which TLS connections were opened, but none was used.
-func (p *Provider) Distrusted() (hosts []string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for host, unused := range p.handshakes {
-		if unused > 0 {
-			hosts = append(hosts, host)
-		}
-	}
-	slices.Sort(hosts)
-	return hosts
-}
-
 // reportUnlessClosed gives the endpoint time to close, since a killed process breaks off its
 // connections too.
 func (e *Endpoint) reportUnlessClosed(err error) {
@@ -144,6 +157,14 @@ func (c *bufferedConn) Read(p []byte) (int, error) {
 }
 
 func (c *bufferedConn) hasSpoken() bool { return c.read > 0 }
+
+// hasHungUp reports whether a client that should be waiting has closed its connection.
+func (c *bufferedConn) hasHungUp() bool {
+	_ = c.SetReadDeadline(time.Now().Add(time.Millisecond)) // Peek reports a closed connection
+	defer c.SetReadDeadline(time.Time{})
+	_, err := c.buffer.Peek(1)
+	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
+}
 
 // singleListener accepts one connection, and closes with it. The servers of HTTP and SMTP take
 // only listeners.

@@ -23,7 +23,7 @@ type Caller struct {
 	// Serve calls Answer, Perform or Decline, and may take its time before and after. If it returns
 	// false, the connection is closed without an answer.
 	Serve func(ctx context.Context, call *Call) (answers bool)
-	// Unreadable gets the reason why a call could not be recorded.
+	// Unreadable gets the reason why a call could not be recorded, and what to do about it.
 	Unreadable func(error)
 	// Local returns where a connection to a port of this machine goes, if the server there is the
 	// harness's or the service's own. Such calls only pass through.
@@ -45,6 +45,7 @@ type Endpoint struct {
 	mu         sync.Mutex
 	ports      []uint16
 	redirected map[netip.AddrPort]netip.AddrPort
+	sinks      map[netip.AddrPort]netip.AddrPort // by the address that each stands in for, and by its own
 }
 
 // silent drops what the servers log about connections that faults have cut.
@@ -52,7 +53,10 @@ var silent = log.New(io.Discard, "", 0)
 
 // Open starts the servers of a process. They end with Close, or with the context.
 func (p *Provider) Open(ctx context.Context, caller Caller) (*Endpoint, error) {
-	e := &Endpoint{provider: p, caller: caller, Environment: slices.Clone(p.trust), redirected: map[netip.AddrPort]netip.AddrPort{}}
+	e := &Endpoint{
+		provider: p, caller: caller, Environment: slices.Clone(p.trust),
+		redirected: map[netip.AddrPort]netip.AddrPort{}, sinks: map[netip.AddrPort]netip.AddrPort{},
+	}
 	e.ctx, e.cancel = context.WithCancel(ctx)
 	proxy, err := e.serveHTTP(e.serveProxy)
 	if err != nil {
@@ -64,7 +68,7 @@ func (p *Provider) Open(ctx context.Context, caller Caller) (*Endpoint, error) {
 	}
 	e.Environment = append(e.Environment, "NO_PROXY=", "no_proxy=", "NODE_USE_ENV_PROXY=1")
 	for _, variable := range p.routes.variables {
-		address, err := e.serveHTTP(func(w http.ResponseWriter, request *http.Request) { e.serveCall(w, request, variable, nil) })
+		address, err := e.serveHTTP(func(w http.ResponseWriter, request *http.Request) { e.serveCall(w, request, variable, "") })
 		if err != nil {
 			e.Close()
 			return nil, err
@@ -119,6 +123,33 @@ func (e *Endpoint) Redirect(to netip.AddrPort) (netip.AddrPort, error) {
 	return at, nil
 }
 
+// Send returns where datagrams go. Unless their host is allowed, that is a socket which drops them.
+func (e *Endpoint) Send(to netip.AddrPort) (netip.AddrPort, error) {
+	host, port := e.provider.NameOf(to.Addr()), strconv.Itoa(int(to.Port()))
+	if e.provider.routes.allows(e.ctx, host, port, e.caller.IsWorker) {
+		return to, nil
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if at, ok := e.sinks[to]; ok {
+		return at, nil
+	}
+	sink, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	context.AfterFunc(e.ctx, func() { _ = sink.Close() })
+	go func() { // the kernel drops the later ones, once the socket is full
+		if _, err := sink.Read(make([]byte, 1)); err == nil {
+			e.provider.routes.Note(Stopped, "UDP to "+nameOf(host, port))
+		}
+	}()
+	at := netip.MustParseAddrPort(sink.LocalAddr().String())
+	e.sinks[to] = at
+	e.sinks[at] = at
+	return at, nil
+}
+
 // listen needs the lock.
 func (e *Endpoint) listen() (net.Listener, netip.AddrPort, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -158,11 +189,7 @@ func (e *Endpoint) serveProxy(w http.ResponseWriter, request *http.Request) {
 		http.Error(w, "this is a proxy, and needs an absolute URL", http.StatusBadRequest)
 		return
 	}
-	port := cmp.Or(origin.Port(), "80")
-	if origin.Port() == "" && origin.Scheme == "https" {
-		port = "443"
-	}
-	passedTo := e.Passes(origin.Hostname(), port)
+	passedTo := e.Passes(origin.Hostname(), portOf(origin))
 	switch {
 	case request.Method == http.MethodConnect:
 		e.serveTunnel(w, origin, passedTo)
@@ -175,15 +202,34 @@ func (e *Endpoint) serveProxy(w http.ResponseWriter, request *http.Request) {
 	}
 }
 
-// serveOrigin serves a call that was meant for a server. One on this machine is the user's mock,
-// and gets it. Of any other, an address may be all that is known, so the request names it.
-func (e *Endpoint) serveOrigin(w http.ResponseWriter, request *http.Request, origin *url.URL) {
-	if isLocal(origin.Hostname()) {
-		e.serveCall(w, request, localHost, origin)
+// serveDirect serves a request on a connection that was meant for a server. That may be a proxy
+// which the client's own settings name.
+func (e *Endpoint) serveDirect(w http.ResponseWriter, request *http.Request, origin *url.URL) {
+	isForProxy := request.Method == http.MethodConnect || (request.URL.IsAbs() && request.URL.Host != origin.Host)
+	if !isForProxy {
+		e.serveOrigin(w, request, origin)
 		return
 	}
-	named := url.URL{Host: cmp.Or(request.Host, origin.Host)}
-	e.serveCall(w, request, hostInName(named.Hostname()), nil)
+	e.provider.routes.Note(answeredAsProxy, nameOf(origin.Hostname(), origin.Port()))
+	e.serveProxy(w, request)
+}
+
+// serveOrigin serves a call that was meant for a server. Of one on another machine, an address may
+// be all that is known, so the request names it.
+func (e *Endpoint) serveOrigin(w http.ResponseWriter, request *http.Request, origin *url.URL) {
+	host := origin.Hostname()
+	if !isLocal(host) {
+		named := url.URL{Host: cmp.Or(request.Host, origin.Host)}
+		host = named.Hostname()
+	}
+	e.serveCall(w, request, hostInName(host), portOf(origin))
+}
+
+func portOf(server *url.URL) string {
+	if server.Scheme == "https" {
+		return cmp.Or(server.Port(), "443")
+	}
+	return cmp.Or(server.Port(), "80")
 }
 
 // serveTunnel answers CONNECT. Node's fetch sends plain HTTP through a tunnel too.

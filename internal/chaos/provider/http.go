@@ -16,7 +16,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outbound"
@@ -86,28 +85,28 @@ func (a *answer) write(w http.ResponseWriter, isGRPC bool) {
 // sent its message.
 const maxBody, maxUnary = 32 << 20, 10 * time.Second
 
-// serveCall serves a call to a host. target is the server that answers, unless the host has a mock.
-// Without either, the provider answers.
-func (e *Endpoint) serveCall(w http.ResponseWriter, request *http.Request, host string, target *url.URL) {
+// serveCall serves a call to a port of a host, or to a variable. Without a mock, the provider
+// answers.
+func (e *Endpoint) serveCall(w http.ResponseWriter, request *http.Request, host, port string) {
 	redact.RememberCall(host + request.URL.RequestURI())
-	if mock := e.provider.routes.mocks[strings.ToLower(host)]; mock != nil {
-		mock.isCalled.Store(true)
-		target = mock.server
+	target := e.provider.routes.mockOf(host, port)
+	if target == nil && host == localHost {
+		e.provider.routes.Note(answeredAsLocal, nameOf(host, port))
 	}
 	if request.Header.Get("Upgrade") == "websocket" {
-		e.caller.Unreadable(fmt.Errorf("a connection to %s is a WebSocket", host))
+		e.caller.Unreadable(fmt.Errorf("a connection to %s is a WebSocket; %s", host, ownAdvice))
 		panic(http.ErrAbortHandler) // hangs up
 	}
 	isGRPC := outbound.IsGRPC(request.Header)
 	isStream := time.AfterFunc(maxUnary, func() {
 		if isGRPC {
-			e.caller.Unreadable(fmt.Errorf("%s%s is a stream of gRPC, and only unary calls are recorded", host, request.URL.Path))
+			e.caller.Unreadable(fmt.Errorf("%s%s is a stream of gRPC, and only unary calls are recorded; %s", host, request.URL.Path, ownAdvice))
 		}
 	})
 	body, err := io.ReadAll(http.MaxBytesReader(w, request.Body, maxBody)) // this sends "100 Continue"
 	isStream.Stop()
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		e.caller.Unreadable(fmt.Errorf("a call to %s has a body of more than %d MB", host, maxBody>>20))
+		e.caller.Unreadable(fmt.Errorf("a call to %s has a body of more than %d MB; publish a smaller job", host, maxBody>>20))
 	}
 	if err != nil { // the caller has given up
 		panic(http.ErrAbortHandler)

@@ -4,9 +4,13 @@ package provider
 // since a server on this machine may be a real relay.
 
 import (
+	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/emersion/go-sasl"
@@ -16,10 +20,16 @@ import (
 )
 
 // serveMail serves a connection until it closes. It reports whether the client has spoken SMTP.
-func (e *Endpoint) serveMail(conn net.Conn, host string, isSecure bool) (isSMTP bool) {
-	var hasGreeted atomic.Bool
+func (e *Endpoint) serveMail(conn net.Conn, host, port string, isSecure bool) (isSMTP bool) {
+	var hasGreeted, hasCertificate atomic.Bool
 	server := smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) {
 		hasGreeted.Store(true)
+		if hasCertificate.Load() { // a client greets again after STARTTLS
+			e.noteTLS(host, true)
+		}
+		if isLocal(host) {
+			e.provider.routes.Note(answeredAsRelay, nameOf(host, port))
+		}
 		return &mailSession{endpoint: e, conn: conn, host: hostInName(host)}, nil
 	}))
 	server.Domain = host
@@ -29,10 +39,13 @@ func (e *Endpoint) serveMail(conn net.Conn, host string, isSecure bool) (isSMTP 
 	server.MaxMessageBytes = maxBody
 	server.MaxLineLength = maxBody
 	if !isSecure {
-		server.TLSConfig = e.provider.tlsConfig(host)
+		server.TLSConfig = e.provider.tlsConfig(host, func() { hasCertificate.Store(true) })
 		server.TLSConfig.NextProtos = nil
 	}
 	_ = server.Serve(listenerOf(conn)) // it ends with net.ErrClosed
+	if hasCertificate.Load() {
+		e.noteTLS(host, false)
+	}
 	return hasGreeted.Load()
 }
 
@@ -44,10 +57,39 @@ type mailSession struct {
 	to         []string
 }
 
-func (s *mailSession) AuthMechanisms() []string { return []string{sasl.Plain} }
+// logins has what the server asks in each usual mechanism. A client may send its first answer
+// unasked.
+var logins = map[string]login{
+	"PLAIN":       {""},
+	"LOGIN":       {"Username:", "Password:"},
+	"CRAM-MD5":    {"<1@fencepost>"},
+	"XOAUTH2":     {""},
+	"OAUTHBEARER": {""},
+}
 
-func (s *mailSession) Auth(string) (sasl.Server, error) {
-	return sasl.NewPlainServer(func(_, _, _ string) error { return nil }), nil
+// login implements sasl.Server, and accepts any answer to its remaining challenges.
+type login []string
+
+func (l *login) Next(response []byte) (challenge []byte, done bool, err error) {
+	if response != nil {
+		*l = (*l)[1:]
+	}
+	if len(*l) == 0 {
+		return nil, true, nil
+	}
+	return []byte((*l)[0]), false, nil
+}
+
+func (s *mailSession) AuthMechanisms() []string { return slices.Sorted(maps.Keys(logins)) }
+
+func (s *mailSession) Auth(mechanism string) (sasl.Server, error) {
+	challenges, ok := logins[mechanism]
+	if !ok {
+		s.endpoint.caller.Unreadable(fmt.Errorf("a mail for %s logs in with %.20s; let its client use one of %s",
+			s.host, mechanism, strings.Join(s.AuthMechanisms(), ", ")))
+		return nil, smtp.ErrAuthUnknownMechanism
+	}
+	return &challenges, nil
 }
 
 func (s *mailSession) Mail(from string, _ *smtp.MailOptions) error {

@@ -4,6 +4,7 @@ package provider
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -79,6 +80,55 @@ func TestAMailIsRecordedOrFailedOnAnyPort(t *testing.T) {
 	}
 	const name = "MAIL mail.example/Receipt_*"
 	p.wantEffects(t, name, name, name)
+}
+
+func TestAMailServerTakesEachUsualLogin(t *testing.T) {
+	p := newProcess(t, &Routes{})
+	for _, dialogue := range [][]string{
+		{"AUTH PLAIN AGEAYg=="}, {"AUTH PLAIN", "AGEAYg=="}, {"AUTH LOGIN", "YQ==", "Yg=="}, {"AUTH LOGIN YQ==", "Yg=="},
+		{"AUTH CRAM-MD5", "YSBi"}, {"AUTH XOAUTH2 YQ=="}, {"AUTH OAUTHBEARER YQ=="}, {"AUTH NTLM YQ=="},
+	} {
+		conn, err := p.dial(t.Context(), "mail.example:587")
+		must(t, err)
+		client, err := smtp.NewClient(conn, "mail.example")
+		must(t, err)
+		_, offered := client.Extension("AUTH")
+		status := 334
+		for _, line := range dialogue {
+			if status == 334 {
+				must(t, client.Text.PrintfLine("%s", line))
+				status, _, _ = client.Text.ReadResponse(0)
+			} else {
+				status = 0
+			}
+		}
+		mechanism := strings.Fields(dialogue[0])[1]
+		if want := mechanism != "NTLM"; (status == 235) != want || strings.Contains(offered, mechanism) != want {
+			t.Errorf("%q ends with %d, and the server offers %s", dialogue, status, offered)
+		}
+		must(t, client.Close())
+	}
+	if err := <-p.unreadable; !strings.Contains(err.Error(), "logs in with NTLM") {
+		t.Error(err)
+	}
+}
+
+// abandoningConn closes instead of its first read.
+type abandoningConn struct{ net.Conn }
+
+func (c abandoningConn) Read([]byte) (int, error) { return 0, cmp.Or(c.Close(), net.ErrClosed) }
+
+func TestAHandshakeThatIsGivenUpIsNoDistrust(t *testing.T) {
+	var routes Routes
+	p := newProcess(t, &routes)
+	for range 5 {
+		client, server := net.Pipe()
+		go func() { _ = tls.Client(abandoningConn{client}, &tls.Config{ServerName: "pay.example"}).Handshake() }()
+		p.endpoint.serveConnection(server, "pay.example", "443")
+	}
+	if notes, _ := routes.Notes(); len(notes) > 0 || len(routes.Distrusted()) > 0 || len(p.unreadable) > 0 {
+		t.Errorf("got the notes %q, the distrusted hosts %q, and %d errors", notes, routes.Distrusted(), len(p.unreadable))
+	}
 }
 
 func TestAUnaryCallOfGRPCIsRecordedMockedOrFailed(t *testing.T) {

@@ -3,6 +3,7 @@ package provider
 // What a call does: it is answered, and has an effect unless it repeats an earlier one.
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -33,10 +34,7 @@ type Provider struct {
 	// remembering lasts until the next Reset, which calls forget.
 	remembering context.Context
 	forget      context.CancelFunc
-	// handshakes counts, by host, the TLS connections that have ended without a request. It is
-	// negative once one has had a request.
-	handshakes map[string]int
-	httpPorts  sync.Map // see speaksHTTP
+	httpPorts   sync.Map // see speaksHTTP
 }
 
 // New returns a provider, which must be closed.
@@ -49,7 +47,7 @@ func New(routes *Routes, clock *clock.Clock) (*Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Provider{routes: routes, clock: clock, authority: authority, removeFolder: remove, handshakes: map[string]int{}}
+	p := &Provider{routes: routes, clock: clock, authority: authority, removeFolder: remove}
 	p.Reset()
 	p.trust, err = authority.trust(folder)
 	if err == nil {
@@ -168,15 +166,13 @@ func (c *Call) Decline() {
 }
 
 // tlsConfig lets a server show a certificate for the name that its client asks for, or else for a
-// host. It prefers HTTP/1, so only a client that needs HTTP/2 gets it.
-func (p *Provider) tlsConfig(host string) *tls.Config {
+// host, and calls onIssue just before. It prefers HTTP/1, so only a client that needs HTTP/2 gets it.
+func (p *Provider) tlsConfig(host string, onIssue func()) *tls.Config {
 	return &tls.Config{
 		NextProtos: []string{"http/1.1", "h2"},
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-			if hello.ServerName != "" {
-				return p.authority.issue(hello.ServerName)
-			}
-			return p.authority.issue(host)
+			defer onIssue()
+			return p.authority.issue(cmp.Or(hello.ServerName, host))
 		},
 	}
 }

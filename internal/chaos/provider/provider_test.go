@@ -188,6 +188,21 @@ func TestAMockAnswersAndAnAllowedHostIsNotRecorded(t *testing.T) {
 	}
 }
 
+func TestOnlyTheNamedPortOfThisMachineIsAMock(t *testing.T) {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "mock") })
+	named, other := httptest.NewServer(handler), httptest.NewServer(handler)
+	defer named.Close()
+	defer other.Close()
+	var routes Routes
+	must(t, routes.AddMock("localhost:8080="+named.URL))
+	p := newProcess(t, &routes)
+	for address, want := range map[string]string{"http://127.0.0.1:8080": "mock", named.URL: "mock", other.URL: "{}"} {
+		if got := p.post(t, address, ""); got != want {
+			t.Errorf("%s: want %q, got %q", address, want, got)
+		}
+	}
+}
+
 func TestTheSecretsOfACallsURLAreMaskedFromThenOn(t *testing.T) {
 	p := newProcess(t, &Routes{})
 	p.post(t, "https://maps.example/geocode?key=NotARealKey0123456789&token=pending", "")

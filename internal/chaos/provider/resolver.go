@@ -5,6 +5,8 @@ package provider
 
 import (
 	"context"
+	"encoding/binary"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -76,19 +78,47 @@ func (r *Resolver) serve() {
 			return
 		}
 		done := r.clock.Busy()
-		var message dnsmessage.Message
-		if message.Unpack(buffer[:n]) == nil && len(message.Questions) == 1 {
-			reply, _ := r.reply(message).Pack()             // the question has been unpacked
+		if reply := r.answer(buffer[:n]); reply != nil {
 			_, _ = r.conn.WriteToUDPAddrPort(reply, client) // the client asks again
 		}
 		done()
 	}
 }
 
+const dnsPort = "53"
+
+// serveStream serves DNS over TCP, where each message follows its length.
+func (r *Resolver) serveStream(conn net.Conn) {
+	for {
+		var length uint16
+		if binary.Read(conn, binary.BigEndian, &length) != nil {
+			return
+		}
+		query := make([]byte, length)
+		if _, err := io.ReadFull(conn, query); err != nil {
+			return
+		}
+		reply := r.answer(query)
+		_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...)) // the next read fails too
+	}
+}
+
+// answer returns nil for what is no query.
+func (r *Resolver) answer(query []byte) []byte {
+	var message dnsmessage.Message
+	if message.Unpack(query) != nil || len(message.Questions) != 1 {
+		return nil
+	}
+	reply, _ := r.reply(message).Pack() // the question has been unpacked
+	return reply
+}
+
 // reply has only addresses of IPv4.
 func (r *Resolver) reply(query dnsmessage.Message) *dnsmessage.Message {
 	question := query.Questions[0]
-	reply := &dnsmessage.Message{ID: query.ID, Response: true, RecursionAvailable: true, Questions: query.Questions}
+	reply := &dnsmessage.Message{
+		ID: query.ID, Response: true, RecursionDesired: query.RecursionDesired, RecursionAvailable: true, Questions: query.Questions,
+	}
 	if question.Type != dnsmessage.TypeA {
 		return reply
 	}
@@ -107,6 +137,9 @@ func (r *Resolver) lookUp(name string) (addresses []netip.Addr) {
 		if ok && !r.routes.allowsHost(name) && (r.routes.allowsHost(short) || strings.Contains(short, ".")) {
 			name = short
 		}
+	}
+	if name == localHost { // c-ares asks for it, where others read /etc/hosts
+		return []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	}
 	isAllowed := r.routes.allowsHost(name)
 	if isAllowed {

@@ -8,6 +8,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -22,12 +23,13 @@ import (
 )
 
 // Routes says how a worker's calls arrive, and who answers them. The zero value takes them through
-// the proxy variables, passes those for this machine on, and answers the others itself.
+// the proxy variables, and answers all of them itself.
 type Routes struct {
 	variables []string
-	mocks     map[string]*mock // by host or variable, in lower case
+	mocks     map[string]*mock // by variable or host, with or without a port, in lower case
 	allowed   []*address
 	keyNames  []string
+	notes     notes
 }
 
 // mock is a server of the user's that answers the calls of a host or a variable.
@@ -37,7 +39,8 @@ type mock struct {
 	isCalled atomic.Bool
 }
 
-// address is a host, in which * matches anything, and a port that is empty for all.
+// address is a host, in which * matches anything, and a port that is empty for all. For a Unix
+// socket, the host is its path.
 type address struct {
 	host, port string
 	isUsed     atomic.Bool // by a worker
@@ -46,6 +49,7 @@ type address struct {
 var (
 	variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 	hostName     = regexp.MustCompile(`^[\w*.:-]+$`)
+	mockName     = regexp.MustCompile(`^([\w.-]+)(:\d+)?$`)
 	headerName   = regexp.MustCompile(`^[\w-]+$`)
 )
 
@@ -59,18 +63,34 @@ func (r *Routes) AddVariable(name string) error {
 	return nil
 }
 
-// AddMock takes HOST=URL, and lets that server answer the calls of the host or the variable.
+// AddMock takes HOST=URL or HOST:PORT=URL, and lets that server answer the calls of the host. A
+// variable may stand for the host.
 func (r *Routes) AddMock(text string) error {
-	host, target, _ := strings.Cut(text, "=")
+	name, target, _ := strings.Cut(text, "=")
 	server, err := url.Parse(target)
-	if err != nil || !headerName.MatchString(strings.ReplaceAll(host, ".", "")) || server.Host == "" ||
-		(server.Scheme != "http" && server.Scheme != "https") {
+	parts := mockName.FindStringSubmatch(name)
+	if err != nil || parts == nil || server.Host == "" || (server.Scheme != "http" && server.Scheme != "https") {
 		return errors.New("must be a host or a variable of --url-env, and the URL of your mock, such as pay.example=http://127.0.0.1:8080")
 	}
 	if r.mocks == nil {
 		r.mocks = map[string]*mock{}
 	}
-	r.mocks[strings.ToLower(host)] = &mock{host: host, server: server}
+	r.mocks[hostInName(parts[1])+parts[2]] = &mock{host: name, server: server}
+	return nil
+}
+
+// mockOf returns the server that answers the calls to a port of a host, or nil.
+func (r *Routes) mockOf(host, port string) *url.URL {
+	m := cmp.Or(r.mocks[nameOf(host, port)], r.mocks[hostInName(host)])
+	if m != nil {
+		m.isCalled.Store(true)
+		return m.server
+	}
+	for _, m := range r.mocks { // the worker may call a mock at its own address
+		if isLocal(host) && isLocal(m.server.Hostname()) && portOf(m.server) == port {
+			return &url.URL{Scheme: m.server.Scheme, Host: m.server.Host}
+		}
+	}
 	return nil
 }
 
@@ -85,15 +105,20 @@ func (r *Routes) UnusedMocks() (hosts []string) {
 	return hosts
 }
 
-// Allow takes HOST or HOST:PORT, and lets connections go there unrecorded.
+// Allow takes HOST, HOST:PORT or the path of a Unix socket, and lets connections go there
+// unrecorded.
 func (r *Routes) Allow(text string) error {
+	if isUnixSocket(text) {
+		r.allowed = append(r.allowed, &address{host: path.Clean(text)})
+		return nil
+	}
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
 		host = text
 	}
 	_, portErr := strconv.ParseUint(port, 10, 16)
 	if !hostName.MatchString(host) || (port != "" && portErr != nil) {
-		return errors.New("must be a host, with or without a port, such as localhost:6379")
+		return errors.New("must be a host, with or without a port, such as localhost:6379, or the absolute path of a Unix socket")
 	}
 	r.allowed = append(r.allowed, &address{host: strings.ToLower(host), port: port})
 	return nil
@@ -146,12 +171,28 @@ func (r *Routes) allowsHost(host string) bool {
 	return slices.ContainsFunc(r.allowed, func(a *address) bool { return a.hasHost(host) })
 }
 
+// isUnixSocket holds for an absolute path, and for an abstract name.
+func isUnixSocket(name string) bool {
+	return strings.HasPrefix(name, "/") || strings.HasPrefix(name, "@")
+}
+
+// AllowsUnix reports whether the user has excepted a Unix socket.
+func (r *Routes) AllowsUnix(socket string, isWorker bool) bool {
+	for _, a := range r.allowed {
+		if matches, _ := path.Match(a.host, socket); matches && isUnixSocket(a.host) { // a bad pattern matches nothing
+			a.isUsed.CompareAndSwap(false, isWorker)
+			return true
+		}
+	}
+	return false
+}
+
 // allows reports whether the user has excepted a connection. If only its IP address is known, the
 // allowed names are resolved.
 func (r *Routes) allows(ctx context.Context, host, port string, isWorker bool) bool {
 	ip, _ := netip.ParseAddr(host) // a name is no address
 	for _, a := range r.allowed {
-		if a.port != "" && a.port != port {
+		if isUnixSocket(a.host) || (a.port != "" && a.port != port) {
 			continue
 		}
 		if a.hasHost(host) || (ip.IsValid() && !strings.Contains(a.host, "*") && slices.Contains(resolve(ctx, "ip", a.host), ip)) {
@@ -170,6 +211,9 @@ func hostInName(host string) string {
 	}
 	return strings.ToLower(host)
 }
+
+// nameOf returns an address as a result names it.
+func nameOf(host, port string) string { return net.JoinHostPort(hostInName(host), port) }
 
 // localHost stands for every name and address of this machine's loopback.
 const localHost = "localhost"

@@ -1,7 +1,7 @@
 package rig
 
 // Where the connections of a user's process go. The guard leads each to the rig's provider, unless
-// it is for the rig itself or for an allowed host.
+// it is for the rig itself, for a server that the service has started, or for an allowed host.
 
 import (
 	"fmt"
@@ -30,8 +30,6 @@ type Network struct {
 	URIVariable string
 	// Unguarded accepts that direct connections may reach real servers.
 	Unguarded bool
-	// RecordsLoopback leads a worker's connections to this machine through the provider too.
-	RecordsLoopback bool
 }
 
 // startGuarded starts a process of the service, with an endpoint and a guard of its own.
@@ -40,8 +38,7 @@ func (p *Process) startGuarded() (err error) {
 	p.endpoint, err = r.Provider.Open(r.Context, provider.Caller{
 		Serve: p.Observer.Call, Local: p.localPort, IsWorker: !p.IsPublisher(),
 		Unreadable: func(err error) {
-			r.Fail(fmt.Errorf("%w: a call of %s cannot be recorded: %w; give its client a URL with --url-env NAME, or except the host with --allow HOST",
-				ErrInconclusive, p.Name, err))
+			r.Fail(fmt.Errorf("%w: a call of %s cannot be recorded: %w", ErrInconclusive, p.Name, err))
 		},
 	})
 	if err != nil {
@@ -51,7 +48,9 @@ func (p *Process) startGuarded() (err error) {
 	var rules []seccomp.Rule
 	if seccomp.Available() == nil {
 		rules = netguard.Policy{
-			Connect: p.route, Listen: p.listenAt, Resolver: r.Provider.ResolverAddress(),
+			Connect: p.route, Listen: p.listenAt, Send: p.routeDatagram, Resolver: r.Provider.ResolverAddress(),
+			Own: &r.sockets, Refused: r.noteRefusal,
+			AllowsUnix: func(path string) bool { return r.options.Network.Routes.AllowsUnix(path, !p.IsPublisher()) },
 			Blind: func(err error) {
 				r.Fail(fmt.Errorf("%w: the connections of %s cannot be inspected, as when it becomes another user: %w; run it as the user of simrun",
 					ErrInconclusive, p.Name, err))
@@ -90,11 +89,16 @@ func (p *Process) escapeError() error {
 		"cannot be stopped; run simrun inside the container, or accept that with --unguarded", ErrWorker, p.Name)
 }
 
-const dnsPort = 53
+func (r *Rig) noteRefusal(what string) {
+	treatment := provider.Stopped
+	if what == netguard.IOURing {
+		treatment = provider.Withheld
+	}
+	r.options.Network.Routes.Note(treatment, what)
+}
 
-// route decides about a connection. A publisher, and a worker in a random run, may reach this
-// machine: nothing that they do there would be compared. They may not reach a MongoDB, which has
-// the user's data.
+// route decides about a connection. Loopback is no exception, since a mail relay, a proxy or a
+// tunnel may listen there.
 func (p *Process) route(to netip.AddrPort) netip.AddrPort {
 	r := p.rig
 	p.wasRouted.Store(true)
@@ -110,32 +114,62 @@ func (p *Process) route(to netip.AddrPort) netip.AddrPort {
 			ErrInconclusive, p.Name, net.JoinHostPort(host, port), r.options.Network.URIVariable))
 		return netip.AddrPort{}
 	}
-	isCompared := !p.IsPublisher() && r.options.Network.RecordsLoopback
-	isLoopback := to.Addr().IsLoopback() && host == to.Addr().String()
-	if to.Port() == dnsPort || (isLoopback && !isCompared) {
-		return to
-	}
 	at, err := p.endpoint.Redirect(to)
 	r.Fail(err)
 	return at
 }
 
-// localPort implements provider.Caller.Local. A process's own server comes before another's.
+// routeDatagram decides about UDP other than DNS.
+func (p *Process) routeDatagram(to netip.AddrPort) netip.AddrPort {
+	r := p.rig
+	isLocal := to.Addr().IsLoopback() && r.Provider.NameOf(to.Addr()) == to.Addr().String()
+	if isLocal && r.sockets.OwnerOfUDP(to.Port()) == netguard.Guarded {
+		return to
+	}
+	at, err := p.endpoint.Send(to)
+	r.Fail(err)
+	return at
+}
+
+// localPort implements provider.Caller.Local. While a server of the service is down, its port
+// still counts as its own, so that the kernel refuses the connection.
 func (p *Process) localPort(port uint16) (actual uint16, isOwn bool) {
+	r := p.rig
 	suffix := fmt.Sprint(":", port)
-	if strings.HasSuffix(p.proxy.Addr().String(), suffix) || strings.HasSuffix(p.rig.reports, suffix) {
+	if strings.HasSuffix(p.proxy.Addr().String(), suffix) || strings.HasSuffix(r.reports, suffix) {
 		return port, true
 	}
+	actual = p.actualPort(port)
+	_, isFixed := r.fixedPorts.Load(port)
+	owner := r.sockets.OwnerOfTCP(actual)
+	if owner == netguard.Stranger || (owner == netguard.Nobody && !isFixed) {
+		return 0, false
+	}
+	if !isFixed { // the kernel draws another for each process
+		suffix = ":*"
+	}
+	if !p.IsPublisher() {
+		r.options.Network.Routes.Note(provider.OwnServer, "localhost"+suffix)
+	}
+	return actual, true
+}
+
+// actualPort returns the port that listenAt has given in place of another. A process's own server
+// comes before another's.
+func (p *Process) actualPort(asked uint16) uint16 {
 	listeners.mu.Lock()
 	defer listeners.mu.Unlock()
-	for _, each := range listeners.all {
-		isCandidate := each.owner == p || (each.owner.rig == p.rig && p.IsPublisher() && !isOwn)
-		if isCandidate && (each.asked == port || each.actual == port) {
-			actual = each.actual
-			isOwn = true
+	actual := asked
+	for _, each := range slices.Backward(listeners.all) {
+		if each.owner.rig != p.rig || each.asked != asked {
+			continue
+		}
+		actual = each.actual
+		if each.owner == p {
+			break
 		}
 	}
-	return actual, isOwn
+	return actual
 }
 
 // listeners has the fixed ports on which the processes of all rigs listen.
@@ -152,6 +186,7 @@ type listener struct {
 // listenAt gives a process a free port in place of one that is taken, so that workers with a fixed
 // port, as for a health check, run side by side.
 func (p *Process) listenAt(at netip.AddrPort) netip.AddrPort {
+	p.rig.fixedPorts.Store(at.Port(), true)
 	listeners.mu.Lock()
 	defer listeners.mu.Unlock()
 	isTaken := false

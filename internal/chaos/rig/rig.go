@@ -18,6 +18,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
+	"github.com/fencepost-sim/fencepost/internal/chaos/netguard"
 	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 )
 
@@ -98,6 +99,8 @@ type Rig struct {
 	tasks      sync.WaitGroup
 	errs       chan error
 	wake       chan struct{}
+	sockets    netguard.Sockets // of the guarded programs
+	fixedPorts sync.Map         // that those have ever asked to listen on
 
 	isUp         atomic.Bool  // see MarkUp
 	disturbances atomic.Int64 // see Disturb

@@ -51,6 +51,10 @@ func launch(parent int, encodedFilter, path string, args []string) error {
 	return fmt.Errorf("%s: %w", path, unix.Exec(path, args, os.Environ()))
 }
 
+// handoverMark is a spare argument of the sendmsg(2) that hands the listener over. The filter lets
+// that call pass, since nobody could answer it yet.
+const handoverMark = 0x66656e63
+
 // install applies a filter, and sends its listener to the parent. The scheduler must not run
 // between the two: a thread that it started would inherit the filter, and wait for an answer that
 // nobody can give yet. So the signal of preemption is blocked, and only raw system calls come
@@ -71,7 +75,8 @@ func install(parent int, program *unix.SockFprog) error {
 		return fmt.Errorf("this kernel or container gives no seccomp listener: %w", errno)
 	}
 	*descriptor = int32(listener)
-	if _, _, errno := syscall.RawSyscall(unix.SYS_SENDMSG, uintptr(parent), uintptr(unsafe.Pointer(message)), 0); errno != 0 {
+	_, _, errno = syscall.RawSyscall6(unix.SYS_SENDMSG, uintptr(parent), uintptr(unsafe.Pointer(message)), 0, 0, 0, handoverMark)
+	if errno != 0 {
 		return errno
 	}
 	return unix.PthreadSigmask(unix.SIG_SETMASK, &usual, nil)
@@ -94,7 +99,13 @@ func compile(rules []Rule) (string, error) {
 		numberAt, architectureAt, argumentsAt = 0, 4, 16
 	)
 	allow := unix.SockFilter{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW}
-	filter := []unix.SockFilter{{Code: load, K: architectureAt}, {Code: jumpIfEqual, K: architecture, Jt: 1}, allow}
+	// The calls of a 32-bit program have other numbers, and would pass every rule.
+	kill := unix.SockFilter{Code: unix.BPF_RET, K: unix.SECCOMP_RET_KILL_PROCESS}
+	filter := []unix.SockFilter{
+		{Code: load, K: architectureAt}, {Code: jumpIfEqual, K: architecture, Jt: 1}, kill,
+		{Code: load, K: numberAt}, {Code: jumpIfEqual, K: unix.SYS_SENDMSG, Jf: 3},
+		{Code: load, K: argumentsAt + 8*5}, {Code: jumpIfEqual, K: handoverMark, Jf: 1}, allow,
+	}
 	for _, rule := range rules {
 		toNextRule := uint8(3*len(rule.When) + 1)
 		filter = append(filter, unix.SockFilter{Code: load, K: numberAt}, unix.SockFilter{Code: jumpIfEqual, K: rule.Syscall, Jf: toNextRule})

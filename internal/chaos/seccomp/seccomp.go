@@ -11,7 +11,8 @@ import (
 	"syscall"
 )
 
-// Rule chooses the calls with a number for which all conditions hold.
+// Rule chooses the calls with a number for which all conditions hold. If several choose a call,
+// each handles it in turn, until one ends it.
 type Rule struct {
 	Syscall uint32
 	When    []Condition
@@ -43,6 +44,9 @@ type Call struct {
 	Thread  int
 	Syscall uint32
 	Args    [6]uint64
+
+	listener int
+	id       uint64 // of its notification
 }
 
 // Memory opens the memory of the caller. That fails if it has become another user.
@@ -54,6 +58,7 @@ func (c *Call) Memory() (*os.File, error) {
 type Answer struct {
 	isFinal bool
 	errno   syscall.Errno
+	value   int64
 }
 
 // Continue lets the kernel run the call.
@@ -61,3 +66,6 @@ var Continue Answer
 
 // Return ends the call without running it. It fails with errno, or returns 0 if that is 0.
 func Return(errno syscall.Errno) Answer { return Answer{isFinal: true, errno: errno} }
+
+// ReturnValue ends the call without running it, with a result.
+func ReturnValue(value int64) Answer { return Answer{isFinal: true, value: value} }

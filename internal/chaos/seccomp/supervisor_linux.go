@@ -118,7 +118,7 @@ type (
 	}
 	response struct {
 		id    uint64
-		_     int64
+		value int64
 		errno int32
 		flags uint32
 	}
@@ -148,8 +148,9 @@ func (s *Supervisor) serve(listener int) {
 			continue // the caller has died, or got a signal
 		}
 		reply := response{id: n.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
-		if answer := s.answer(&Call{Thread: int(n.thread), Syscall: n.syscall, Args: n.args}); answer.isFinal {
-			reply = response{id: n.id, errno: -int32(answer.errno)}
+		call := &Call{Thread: int(n.thread), Syscall: n.syscall, Args: n.args, listener: listener, id: n.id}
+		if answer := s.answer(call); answer.isFinal {
+			reply = response{id: n.id, value: answer.value, errno: -int32(answer.errno)}
 		}
 		if errors.Is(ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&reply)), unix.EINVAL) {
 			return // a kernel before 5.5
@@ -159,11 +160,35 @@ func (s *Supervisor) serve(listener int) {
 
 func (s *Supervisor) answer(call *Call) Answer {
 	for _, rule := range s.rules {
-		if rule.Syscall == call.Syscall && !slices.ContainsFunc(rule.When, func(c Condition) bool { return !c.holds(call) }) {
-			return rule.Handle(call)
+		if rule.Syscall != call.Syscall || slices.ContainsFunc(rule.When, func(c Condition) bool { return !c.holds(call) }) {
+			continue
+		}
+		if answer := rule.Handle(call); answer.isFinal {
+			return answer
 		}
 	}
 	return Continue
+}
+
+// Replace makes a descriptor of the caller a copy of one of ours, which gets its flags. That needs
+// Linux 5.9.
+func (c *Call) Replace(theirs, ours int) error {
+	info, err := os.ReadFile(fmt.Sprintf("/proc/%d/fdinfo/%d", c.Thread, theirs))
+	if err != nil {
+		return err
+	}
+	var position, flags uint32
+	if _, err := fmt.Sscanf(string(info), "pos: %d\nflags: %o", &position, &flags); err != nil {
+		return err
+	}
+	if err := unix.SetNonblock(ours, flags&unix.O_NONBLOCK != 0); err != nil {
+		return err
+	}
+	request := struct { // struct seccomp_notif_addfd
+		id                              uint64
+		flags, source, target, newFlags uint32
+	}{c.id, unix.SECCOMP_ADDFD_FLAG_SETFD, uint32(ours), uint32(theirs), flags & unix.O_CLOEXEC}
+	return ioctl(c.listener, unix.SECCOMP_IOCTL_NOTIF_ADDFD, unsafe.Pointer(&request))
 }
 
 func ioctl(fd int, request uintptr, argument unsafe.Pointer) error {

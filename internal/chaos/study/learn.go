@@ -38,7 +38,7 @@ func (s *Study) learn(progress io.Writer) error {
 	s.pool.isSingleUse.Store(s.Queue().OnlyWatches())
 	fmt.Fprintf(progress, "the workers are ready; %d runs without a fault give the reference\n", samples)
 	rounds, err := s.sample(s.pool, 1)
-	if hosts := s.pool.first.Distrusted(); len(hosts) > 0 {
+	if hosts := service.Routes.Distrusted(); len(hosts) > 0 {
 		return fmt.Errorf("%w: the workers close their TLS connections to %s without a request, as a client does that has its own "+
 			"certificates; let it trust those in $SSL_CERT_FILE, or give it a URL with --url-env NAME", rig.ErrInconclusive, strings.Join(hosts, ", "))
 	}
