@@ -23,7 +23,7 @@ type Process struct {
 // Start starts cmd. Its process group is killed when it exits, or when this process does. Do not
 // call cmd.Wait.
 func Start(cmd *exec.Cmd) (*Process, error) {
-	release, err := StartGroup(cmd)
+	release, err := startGroup(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -36,9 +36,8 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	return p, nil
 }
 
-// StartGroup is Start for a caller that waits for cmd itself. The process group may outlive its
-// leader, until release is called or this process exits.
-func StartGroup(cmd *exec.Cmd) (release func(), err error) {
+// startGroup starts a process group that lasts until release is called or this process exits.
+func startGroup(cmd *exec.Cmd) (release func(), err error) {
 	guard, err := watch(`read group || exit; read _; kill -s KILL -- "-$group"`)
 	if err != nil {
 		return nil, err

@@ -4,7 +4,8 @@
 //
 // Two mechanisms do that for any language, with or without a C library. The functions with which a
 // process reads the time add the offset (vdso_linux_amd64.go), and package seccomp shows its timed
-// waits, which end when the clock has reached their deadline (waits_linux_amd64.go).
+// waits, which end when the clock has reached their deadline (waits_linux_amd64.go). Alarms and
+// the timeouts of sockets have files of their own.
 package clock
 
 import (
@@ -86,6 +87,7 @@ func (c *Clock) Skip(span time.Duration) (hasSkipped bool) {
 	if span <= 0 || c.busy > 0 || c.hasTraffic() || !c.isIdle() || c.hasTraffic() || c.events.Load() != events {
 		return false
 	}
+	c.findSocketWaits()
 	c.offset.Add(int64(span))
 	c.announce()
 	for s := range c.sleepers {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strconv"
 	"strings"
 	"sync"
@@ -42,6 +43,37 @@ var sleeps = map[string]func(){
 		}
 		threads.Wait()
 	},
+	"alarm": func() {
+		rings := make(chan os.Signal, 1)
+		signal.Notify(rings, unix.SIGALRM)
+		_, _ = unix.Alarm(uint(2 * span.Seconds()))
+		if left, _ := unix.Alarm(uint(span.Seconds())); left > uint(span.Seconds()) {
+			<-rings
+		}
+	},
+	"interval timer": func() {
+		rings := make(chan os.Signal, 1)
+		signal.Notify(rings, unix.SIGALRM)
+		_, _ = unix.Setitimer(unix.ItimerReal, unix.MakeItimerval(span/2, span/2))
+		<-rings
+		if now, _ := unix.Getitimer(unix.ItimerReal); now.Interval.Nano() == int64(span/2) {
+			<-rings
+		}
+	},
+	// Another thread's timers must not end the read.
+	"socket": func() {
+		go func() {
+			for range time.Tick(span / 10) {
+			}
+		}()
+		pair, _ := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
+		_ = unix.SetsockoptTimeval(pair[0], unix.SOL_SOCKET, unix.SO_RCVTIMEO, new(unix.NsecToTimeval(int64(span/2))))
+		for range 2 {
+			if _, err := unix.Read(pair[0], make([]byte, 1)); err != unix.EAGAIN {
+				panic(err)
+			}
+		}
+	},
 	"select": func() {
 		left := unix.NsecToTimeval(int64(span))
 		retry(func() error {
@@ -62,6 +94,12 @@ func retry(call func() error) {
 }
 
 func TestMain(m *testing.M) {
+	if os.Args[len(os.Args)-1] == "poll stdin" {
+		input := unix.PollFd{Events: unix.POLLIN}
+		ready, _, _ := unix.Syscall(unix.SYS_POLL, uintptr(unsafe.Pointer(&input)), 1, uintptr(span.Milliseconds()))
+		fmt.Print(ready)
+		return
+	}
 	if sleep := sleeps[os.Args[len(os.Args)-1]]; sleep != nil {
 		began := time.Now()
 		sleep()
@@ -107,7 +145,37 @@ func wantSleep(t *testing.T, args ...string) {
 
 func TestEachKindOfWaitEndsByTheClock(t *testing.T) {
 	for name := range sleeps {
-		t.Run(name, func(t *testing.T) { wantSleep(t, os.Args[0], name) })
+		t.Run(name, func(t *testing.T) { wantSleep(t, "sh", "-c", `"$0" "$1"; exit`, os.Args[0], name) })
+	}
+}
+
+func TestAThawedPollReportsWhatHasArrivedBeforeItsTimeout(t *testing.T) {
+	for reply, want := range map[string]string{"reply": "1", "": "0"} {
+		var c Clock
+		var out bytes.Buffer
+		command := exec.CommandContext(t.Context(), os.Args[0], "poll stdin")
+		command.Stdout = &out
+		in, err := command.StdinPipe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		exited := start(t, &c, command)
+		skip := func(by time.Duration) {
+			for !c.Skip(by) {
+				time.Sleep(time.Millisecond)
+			}
+		}
+		skip(span / 10)
+		c.Freeze(command, true)
+		_ = command.Process.Signal(unix.SIGSTOP)
+		skip(span / 10)
+		fmt.Fprint(in, reply)
+		skip(span)
+		c.Freeze(command, false)
+		_ = command.Process.Signal(unix.SIGCONT)
+		if err := <-exited; err != nil || out.String() != want {
+			t.Errorf("after %q, want %s ready descriptors, got %q, %v", reply, want, &out, err)
+		}
 	}
 }
 

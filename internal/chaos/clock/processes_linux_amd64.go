@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -44,39 +45,56 @@ var available = sync.OnceValue(func() error {
 type machine struct {
 	supervisors []*seccomp.Supervisor
 	processes   map[int]*process
-	frozen      map[int]bool // by process group
 	lastCPUTime int64
 	// lastErr says why a process has not joined, which may only be that it has died. denied is such
 	// an error for a process that lives on.
 	lastErr, denied error
 }
 
+// command is what the processes of one Start share.
+type command struct {
+	id             int // of its exec.Cmd's process
+	isFrozen       bool
+	socketTimeouts map[socketOption]time.Duration
+}
+
 // process is one that has joined the clock.
 type process struct {
 	id       int
+	handle   *os.Process // which signals no other process that gets the ID
+	command  *command
 	memory   *os.File
 	offsetAt int64
 	waits    map[int]*wait // by thread: the last timed one
+	alarm    alarm
 }
 
 // Start calls start, which must start the command, and makes the command and its descendants follow
 // the clock. A process can have only one filter, so Start takes its other rules too.
-func (c *Clock) Start(command *exec.Cmd, start func() error, others ...seccomp.Rule) error {
+func (c *Clock) Start(cmd *exec.Cmd, start func() error, others ...seccomp.Rule) error {
 	defer c.Busy()()
-	rules := slices.Concat(c.waitRules(), others)
+	started := &command{socketTimeouts: map[socketOption]time.Duration{}}
+	rules := slices.Concat(c.waitRules(), c.alarmRules(), c.socketRules(), others)
 	// Before it reads the time, a new program or a forked child makes one of these calls. The C
 	// libraries make the first two, and Go the last.
+	join := func(call *seccomp.Call) seccomp.Answer { return c.join(call, started) }
 	for _, first := range []uint32{unix.SYS_SET_TID_ADDRESS, unix.SYS_SET_ROBUST_LIST, unix.SYS_SCHED_GETAFFINITY} {
-		rules = append(rules, seccomp.Rule{Syscall: first, Handle: c.join})
+		rules = append(rules, seccomp.Rule{Syscall: first, Handle: join})
 	}
-	supervisor, err := seccomp.Start(command, rules, start)
+	supervisor, err := seccomp.Start(cmd, rules, func() error {
+		err := start()
+		if err == nil {
+			started.id = cmd.Process.Pid
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.supervisors = append(c.supervisors, supervisor)
-	c.add(command.Process.Pid) // it is busy before it joins
+	c.add(supervisor.Process, started) // it is busy before it joins
 	return nil
 }
 
@@ -87,35 +105,37 @@ func (c *Clock) Err() error {
 	return c.denied
 }
 
-// Freeze tells the clock that a process group gets SIGSTOP, or SIGCONT. It must be called before
-// the first, since the clock would otherwise continue the group.
-func (c *Clock) Freeze(group int, isFrozen bool) {
+// Freeze tells the clock that the processes of a command get SIGSTOP, or SIGCONT. It must be called
+// before the first, since the clock would otherwise continue them.
+func (c *Clock) Freeze(cmd *exec.Cmd, isFrozen bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.frozen == nil {
-		c.frozen = map[int]bool{}
+	for _, p := range c.processes {
+		if p.command.id == cmd.Process.Pid {
+			p.command.isFrozen = isFrozen
+		}
 	}
-	c.frozen[group] = isFrozen
 }
 
-func (c *Clock) add(id int) *process {
+func (c *Clock) add(id int, of *command) *process {
 	if c.processes == nil {
 		c.processes = map[int]*process{}
 	}
 	if c.processes[id] == nil {
-		c.processes[id] = &process{id: id, waits: map[int]*wait{}}
+		handle, _ := os.FindProcess(id) // that never fails on Linux
+		c.processes[id] = &process{id: id, handle: handle, command: of, waits: map[int]*wait{}}
 	}
 	return c.processes[id]
 }
 
 // join gives the clock to a process's first thread. After exec(2) that has new memory.
-func (c *Clock) join(call *seccomp.Call) seccomp.Answer {
+func (c *Clock) join(call *seccomp.Call, of *command) seccomp.Answer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if processOf(call.Thread) != call.Thread {
 		return seccomp.Continue
 	}
-	p := c.add(call.Thread)
+	p := c.add(call.Thread, of)
 	memory, err := call.Memory()
 	if err == nil {
 		_ = p.memory.Close() // it may be nil
@@ -150,13 +170,17 @@ func (c *Clock) isIdle() bool {
 			return false
 		}
 	}
-	isPending := false
+	return !c.hasPendingCall() && c.cpuTime() == before
+}
+
+// hasPendingCall reports whether a thread waits for a supervisor, and forgets those that have ended.
+func (c *Clock) hasPendingCall() (isPending bool) {
 	c.supervisors = slices.DeleteFunc(c.supervisors, func(s *seccomp.Supervisor) bool {
 		waits, hasEnded := s.State()
 		isPending = isPending || waits
 		return hasEnded
 	})
-	return !isPending && c.cpuTime() == before
+	return isPending
 }
 
 // cpuTime sums that of the processes, and forgets those that have exited.
@@ -166,6 +190,8 @@ func (c *Clock) cpuTime() (nanoseconds int64) {
 		var used unix.Timespec
 		if unix.ClockGettime(int32(^id<<3|schedulerClock), &used) != nil {
 			_ = p.memory.Close() // it may be nil
+			c.arm(p, 0, 0)
+			_ = p.handle.Release()
 			delete(c.processes, id)
 		}
 		nanoseconds += used.Nano()
@@ -203,6 +229,11 @@ func readShort(folder int, name string, buffer []byte) []byte {
 	return buffer[:max(0, n)]
 }
 
+// readThread returns the start of a thread's file in /proc.
+func (p *process) readThread(thread int, name string) []byte {
+	return readShort(unix.AT_FDCWD, fmt.Sprintf("/proc/%d/task/%d/%s", p.id, thread, name), make([]byte, 160))
+}
+
 // announce gives each process the new offset, and only then ends the waits that are due.
 func (c *Clock) announce() {
 	for _, p := range c.processes {
@@ -214,6 +245,7 @@ func (c *Clock) announce() {
 		for _, w := range p.waits {
 			c.schedule(p, w)
 		}
+		c.ring(p)
 	}
 }
 

@@ -19,12 +19,13 @@ type machine struct{}
 func (*Clock) Start(*exec.Cmd, func() error, ...seccomp.Rule) error { return Available() }
 
 // Freeze does nothing.
-func (*Clock) Freeze(int, bool) {}
+func (*Clock) Freeze(*exec.Cmd, bool) {}
 
 // Err returns nil.
 func (*Clock) Err() error { return nil }
 
-func (*Clock) isIdle() bool { return false }
-func (*Clock) announce()    {}
+func (*Clock) isIdle() bool     { return false }
+func (*Clock) findSocketWaits() {}
+func (*Clock) announce()        {}
 
 func hasUnreadBytes(net.Conn) bool { return false }

@@ -11,7 +11,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -31,6 +30,10 @@ type wait struct {
 	timer *time.Timer
 	// isInterrupted says that the clock has stopped the thread's process since then.
 	isInterrupted bool
+	// hasExpired says that the thread was asleep in the call at its deadline, and not stopped.
+	hasExpired bool
+	// switches is set for a wait on a socket; see process.switchesOf.
+	switches string
 }
 
 // timeoutFormat says how a system call takes its timeout.
@@ -145,6 +148,8 @@ func (c *Clock) begin(call *seccomp.Call) seccomp.Answer {
 	if !isRestart {
 		w.end()
 		w.call = *call
+		w.hasExpired = false
+		w.switches = ""
 		w.deadline = c.Now().Add(left)
 	}
 	w.left = left
@@ -178,6 +183,11 @@ func (c *Clock) resume(p *process, w *wait) seccomp.Answer {
 		c.schedule(p, w)
 		return seccomp.Continue
 	}
+	if w.call.Syscall == unix.SYS_POLL && !w.hasExpired { // after a thaw, the kernel first looks at the descriptors
+		w.isOver = false
+		c.scheduleIn(p, w, 0)
+		return seccomp.Continue
+	}
 	w.end()
 	if format := timeoutFormats[w.call.Syscall]; format.countsDown { // the kernel must fill in the result
 		_, _ = p.memory.WriteAt(make([]byte, 16), int64(w.call.Args[format.argument])) // it may have died
@@ -205,6 +215,10 @@ func (c *Clock) schedule(p *process, w *wait) {
 	if left <= 0 && c.interrupt(p, w) {
 		return
 	}
+	c.scheduleIn(p, w, left)
+}
+
+func (c *Clock) scheduleIn(p *process, w *wait, left time.Duration) {
 	left = max(left, time.Millisecond)
 	if w.timer != nil {
 		w.timer.Reset(left)
@@ -219,19 +233,31 @@ func (c *Clock) schedule(p *process, w *wait) {
 
 // interrupt reports false for a thread that runs, since it may be about to enter its wait.
 func (c *Clock) interrupt(p *process, w *wait) (isDone bool) {
-	current := readShort(unix.AT_FDCWD, fmt.Sprintf("/proc/%d/task/%d/syscall", p.id, w.call.Thread), make([]byte, 160))
+	thread := w.call.Thread
+	current := p.readThread(thread, "syscall")
 	if bytes.HasPrefix(current, []byte("running")) {
 		return false
 	}
-	if a := w.call.Args; !bytes.Contains(current, fmt.Appendf(nil, " %#x %#x %#x %#x %#x %#x ", a[0], a[1], a[2], a[3], a[4], a[5])) {
+	a, isOnSocket := w.call.Args, w.switches != ""
+	isSameCall := bytes.Contains(current, fmt.Appendf(nil, " %#x %#x %#x %#x %#x %#x ", a[0], a[1], a[2], a[3], a[4], a[5]))
+	if !isSameCall || (isOnSocket && w.switches != p.switchesOf(thread)) {
 		w.end() // something else has woken it
 		return true
 	}
 	for _, each := range p.waits {
 		each.isInterrupted = true
 	}
-	if group, err := syscall.Getpgid(p.id); err == nil && !c.frozen[group] { // a thaw interrupts it too
-		_ = unix.Tgkill(p.id, w.call.Thread, unix.SIGSTOP) // it may have died
+	if p.command.isFrozen { // a thaw interrupts it too
+		return true
+	}
+	if w.call.Syscall == unix.SYS_POLL {
+		w.hasExpired = bytes.Contains(p.readThread(thread, "stat"), []byte(") S ")) && !c.hasPendingCall()
+		if !w.hasExpired {
+			return false
+		}
+	}
+	if len(p.command.socketTimeouts) == 0 || p.id == p.command.id || wakeThread(thread, isOnSocket) != nil {
+		_ = unix.Tgkill(p.id, thread, unix.SIGSTOP) // it may have died
 		_ = unix.Kill(p.id, unix.SIGCONT)
 	}
 	return true

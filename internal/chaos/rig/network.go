@@ -13,8 +13,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/fencepost-sim/fencepost/internal/backend/child"
 	"github.com/fencepost-sim/fencepost/internal/chaos/netguard"
+	"github.com/fencepost-sim/fencepost/internal/chaos/proctree"
 	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
 )
@@ -57,16 +57,16 @@ func (p *Process) startGuarded() (err error) {
 			},
 		}.Rules()
 	}
-	if err = p.startGroup(rules); err != nil {
+	if err = p.startTree(rules); err != nil {
 		p.endpoint.Close()
 	}
 	return err
 }
 
-// startGroup starts the process under some rules, and on the rig's clock if that skips.
-func (p *Process) startGroup(rules []seccomp.Rule) error {
+// startTree starts the process under some rules, and on the rig's clock if that skips.
+func (p *Process) startTree(rules []seccomp.Rule) error {
 	start := func() (err error) {
-		p.killGroup, err = child.StartGroup(p.Cmd)
+		p.tree, err = proctree.Start(p.Cmd)
 		return err
 	}
 	switch {

@@ -9,10 +9,10 @@ import (
 	"os/exec"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
+	"github.com/fencepost-sim/fencepost/internal/chaos/proctree"
 	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 )
 
@@ -38,7 +38,7 @@ type Program struct {
 	running          *Process
 }
 
-// Process is one operating-system process of a program.
+// Process is one start of a program's command, with its descendants.
 type Process struct {
 	*Program
 	// Number counts from 1.
@@ -50,7 +50,7 @@ type Process struct {
 	endpoint  *provider.Endpoint // nil unless it is guarded
 	exited    chan struct{}      // closed after it exits
 	startedAt time.Time          // in real time
-	killGroup func()
+	tree      *proctree.Tree
 
 	dead        atomic.Bool // its further requests and reports are ignored
 	wasRouted   atomic.Bool // the guard has seen a connection of it
@@ -125,7 +125,7 @@ func (g *Program) supervise() error {
 		if err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrWorker, g.Name, err)
 		}
-		exitErr := p.Cmd.Wait()
+		exitErr := p.tree.Wait().Err()
 		restarts, pause := p.handleExit(exitErr)
 		if !restarts {
 			g.mu.Lock()
@@ -163,21 +163,21 @@ func (g *Program) spawn() (*Process, error) {
 	p.Cmd = g.launch(p)
 	p.Cmd.Stdout = &lineWriter{process: p}
 	p.Cmd.Stderr = io.MultiWriter(&g.stderr, &lineWriter{process: p})
-	p.Cmd.WaitDelay = CloseLimit // a child that outlives its shell may still print
+	p.Cmd.WaitDelay = CloseLimit // without Linux, a daemon may outlive the command and keep its output open
 	p.Observer = r.driver.Observe(p)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.IsGuarded {
 		err = p.startGuarded()
 	} else {
-		err = p.startGroup(nil)
+		err = p.startTree(nil)
 	}
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
 	g.running = p
 	if g.stopping {
-		_ = p.signal(syscall.SIGTERM)
+		p.tree.Terminate()
 	}
 	r.Go(p.acceptConnections)
 	return p, nil
@@ -191,6 +191,9 @@ func (p *Process) ReportURL() string {
 	return fmt.Sprintf("%s/%d/%d", p.rig.reports, p.Index, p.Number)
 }
 
+// ID returns that of the command's own process.
+func (p *Process) ID() int { return p.tree.ID }
+
 // IsDead reports whether the process has exited, or is being killed.
 func (p *Process) IsDead() bool { return p.dead.Load() }
 
@@ -199,7 +202,6 @@ func (p *Process) HasSentCommand() bool { return p.sentCommand.Load() }
 
 // handleExit reports the exit, and returns whether to restart and after what delay.
 func (p *Process) handleExit(exitErr error) (restarts bool, pause time.Duration) {
-	p.reapChildren()
 	p.releasePorts()
 	_ = p.proxy.Close()
 	if p.endpoint != nil {
@@ -229,16 +231,6 @@ func (p *Process) handleExit(exitErr error) (restarts bool, pause time.Duration)
 	return true, restartDelay
 }
 
-// reapChildren waits for the children of a process that was not killed, since a shell may exit
-// before its program. Then it kills the process group.
-func (p *Process) reapChildren() {
-	r := p.rig
-	for limit := r.Now() + CloseLimit; !p.IsDead() && r.Now() < limit && p.signal(0) == nil && r.Context.Err() == nil; {
-		Sleep(r.Context, PollInterval)
-	}
-	p.killGroup()
-}
-
 // Kill sends SIGKILL and waits for the exit. Requests that the proxy has not forwarded yet are
 // dropped. The program restarts after a delay, unless that is zero.
 func (p *Process) Kill(restartAfter time.Duration) {
@@ -248,23 +240,23 @@ func (p *Process) Kill(restartAfter time.Duration) {
 		p.restartAfter = restartAfter
 	}
 	p.mu.Unlock()
-	_ = p.signal(syscall.SIGKILL)
+	p.tree.Kill()
 	<-p.exited
 }
 
 // Freeze suspends the process.
 func (p *Process) Freeze() {
-	p.rig.Clock.Freeze(p.Cmd.Process.Pid, true)
-	_ = p.signal(sigStop)
+	p.rig.Clock.Freeze(p.Cmd, true)
+	p.tree.Pause()
 }
 
 // Thaw lets a frozen process go on. It reports false if the process has died meanwhile.
 func (p *Process) Thaw() bool {
-	p.rig.Clock.Freeze(p.Cmd.Process.Pid, false)
+	p.rig.Clock.Freeze(p.Cmd, false)
 	if p.IsDead() {
 		return false
 	}
-	_ = p.signal(sigCont)
+	p.tree.Resume()
 	return true
 }
 
@@ -275,7 +267,7 @@ func (g *Program) Terminate(forGood bool) {
 	g.stopping = forGood
 	if g.running != nil && !g.running.IsDead() {
 		g.running.Observer.Closing()
-		_ = g.running.signal(syscall.SIGTERM)
+		g.running.tree.Terminate()
 	}
 }
 

@@ -55,14 +55,16 @@ func launch(parent int, encodedFilter, path string, args []string) error {
 // that call pass, since nobody could answer it yet.
 const handoverMark = 0x66656e63
 
-// install applies a filter, and sends its listener to the parent. The scheduler must not run
-// between the two: a thread that it started would inherit the filter, and wait for an answer that
-// nobody can give yet. So the signal of preemption is blocked, and only raw system calls come
-// between.
+// install applies a filter, and sends its listener to the parent, with the ID of this process. The
+// scheduler must not run between the two: a thread that it started would inherit the filter, and
+// wait for an answer that nobody can give yet. So the signal of preemption is blocked, and only raw
+// system calls come between.
 func install(parent int, program *unix.SockFprog) error {
 	rights := unix.UnixRights(0)
 	descriptor := (*int32)(unsafe.Pointer(&rights[unix.CmsgLen(0)]))
-	message := &unix.Msghdr{Iov: &unix.Iovec{Base: new(byte), Len: 1}, Iovlen: 1, Control: &rights[0]}
+	id := []byte(strconv.Itoa(os.Getpid()))
+	message := &unix.Msghdr{Iov: &unix.Iovec{Base: &id[0]}, Iovlen: 1, Control: &rights[0]}
+	message.Iov.SetLen(len(id))
 	message.SetControllen(len(rights))
 	var blocked, usual unix.Sigset_t
 	blocked.Val[0] = 1 << (unix.SIGURG - 1)

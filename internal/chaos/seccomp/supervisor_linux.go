@@ -40,7 +40,9 @@ var available = sync.OnceValue(func() error {
 // Supervisor answers the calls of one child and its descendants, until all have exited. If this
 // process ends first, their calls fail, so nothing gets past.
 type Supervisor struct {
-	rules []Rule
+	// Process is the ID of the command's own process, which start may have put below another.
+	Process int
+	rules   []Rule
 
 	mu       sync.Mutex
 	listener int // -1 once it is closed
@@ -67,31 +69,32 @@ func Start(command *exec.Cmd, rules []Rule, start func() error) (*Supervisor, er
 	if err := errors.Join(start(), theirs.Close()); err != nil {
 		return nil, err
 	}
-	listener, err := receiveListener(pair[0])
+	listener, process, err := receiveListener(pair[0])
 	if err != nil {
 		_, _ = command.Process.Wait() // the launcher exits
 		return nil, err
 	}
-	s := &Supervisor{rules: rules, listener: listener}
+	s := &Supervisor{Process: process, rules: rules, listener: listener}
 	go s.serve(listener)
 	return s, nil
 }
 
-func receiveListener(socket int) (int, error) {
+func receiveListener(socket int) (listener, process int, err error) {
 	text, control := make([]byte, 512), make([]byte, unix.CmsgSpace(4))
 	n, controlSize, _, _, err := unix.Recvmsg(socket, text, control, unix.MSG_CMSG_CLOEXEC)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	messages, err := unix.ParseSocketControlMessage(control[:controlSize])
 	if err != nil || len(messages) == 0 {
-		return 0, fmt.Errorf("seccomp: %s", text[:n])
+		return 0, 0, fmt.Errorf("seccomp: %s", text[:n])
 	}
 	descriptors, err := unix.ParseUnixRights(&messages[0])
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	return descriptors[0], nil
+	process, err = strconv.Atoi(string(text[:n]))
+	return descriptors[0], process, err
 }
 
 // State reports whether a call waits for its answer, and whether all processes have exited.

@@ -27,7 +27,7 @@ func vitalsOf(program *rig.Program) Vitals {
 	if p == nil {
 		return Vitals{}
 	}
-	folder := fmt.Sprintf("/proc/%d", p.Cmd.Process.Pid)
+	folder := fmt.Sprintf("/proc/%d", p.ID())
 	files, _ := filepath.Glob(folder + "/fd/*") // the pattern is valid
 	return Vitals{Memory: resident(folder) / 1024, Files: len(files), Goroutines: p.Goroutines()}
 }
