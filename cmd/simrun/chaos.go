@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/chaos"
 	"github.com/fencepost-sim/fencepost/internal/chaos/builtin"
+	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/internal/chaos/storm"
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -73,7 +74,7 @@ func (s *chaosOptions) define(f flagSet) {
 // serviceFlags are those of defineService that need --worker.
 var serviceFlags = []string{
 	"publish", "uri-env", "concurrency", "known", "ignore", "url-env", "mock", "allow",
-	"idempotency-header", "idempotency-field", "unguarded",
+	"idempotency-header", "idempotency-field", "idempotency-window", "idempotency-scope", "unguarded",
 }
 
 // defineService defines the flags that describe a user's service.
@@ -92,14 +93,19 @@ func defineService(f flagSet, s *chaos.Config) {
 		return nil
 	})
 	f.number(&s.Service.Concurrency, "concurrency", 1, 1000, "handlers of a topic that one process may run at once")
-	f.text(&s.Service.URIVariable, "uri-env", "NAME", "variable for your service's URI (default FENCEPOST_MONGODB_URI)")
+	f.custom("uri-env", "NAME", "", "variable for your service's URI (default: MONGODB_URI and other usual ones)", func(name string) error {
+		s.Service.URIVariable = name
+		return provider.CheckVariable(name, "MONGODB_URI")
+	})
 	f.text(&s.Database, "database", "NAME", "database to use and keep; it must have no documents")
 	routes := &s.Service.Routes
 	f.custom("url-env", "NAME", "", "variable that gets the URL of the recording provider; repeatable", routes.AddVariable)
 	f.custom("mock", "HOST[:PORT]=URL", "", "your server, which answers a host or a --url-env; repeatable", routes.AddMock)
 	f.custom("allow", "HOST[:PORT]", "", "let your service reach that, or a Unix socket, unrecorded; repeatable", routes.Allow)
-	f.custom("idempotency-header", "NAME", "", "header with an idempotency key, beside Idempotency-Key; repeatable", routes.AddKeyHeader)
-	f.custom("idempotency-field", "NAME", "", "field of a body or a query with an idempotency key; repeatable", routes.AddKeyField)
+	f.custom("idempotency-header", "[HOST=]NAME", "", "header with an idempotency key, beside Idempotency-Key; repeatable", routes.AddKeyHeader)
+	f.custom("idempotency-field", "[HOST=]NAME", "", "field of a body or a query with an idempotency key; repeatable", routes.AddKeyField)
+	f.custom("idempotency-window", "HOST=SPAN", "", "how long a host keeps a key (default 24h); repeatable", routes.AddKeyWindow)
+	f.custom("idempotency-scope", "HOST=endpoint", "", "a host that keeps the keys of its endpoints apart; repeatable", routes.AddKeyScope)
 	f.toggle(&s.Service.Unguarded, "unguarded", "run even if direct calls to real providers cannot be stopped")
 	f.custom("known", "LINE", "", "a failure that does not fail the run; repeatable", s.Known.Add)
 	var approvals outcome.Approvals

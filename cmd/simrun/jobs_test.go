@@ -315,6 +315,9 @@ func (s testService) handleJob(ctx context.Context, db *mongo.Database, job test
 	if err == nil {
 		err = s.chargeCard(ctx, job.ID)
 	}
+	if errors.Is(err, errDeclined) {
+		return nil
+	}
 	if err == nil && s.flaw == "checkpoints" { // no flaw: that write looks like the job's end, and more follows
 		_, err = db.Collection("jobs").UpdateByID(ctx, job.ID, bson.M{"$set": bson.M{"charged": true}})
 		time.Sleep(5 * time.Second)

@@ -31,7 +31,7 @@ for a dropped notification. Each row is one run of a scenario.
 The runs are simulated, unless --mongodb or --worker asks for real processes.
 "simrun help chaos" has the values of --mongodb. Your service can be a worker of
 any queue on MongoDB. Each run must leave the documents, and make the calls by
-HTTP, gRPC and SMTP, of a run without faults. No call leaves the machine, and
+HTTP, gRPC and SMTP, of a run without faults. No call leaves the test, and
 idle time is skipped, so a lease of minutes costs a second.
 
 Real processes get further rows, which stop a handler with SIGTERM, let a job

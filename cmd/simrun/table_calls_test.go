@@ -53,7 +53,7 @@ func wantFixed(t *testing.T, example, page string, wantFailure ...string) (faile
 	}
 	worker := filepath.Join(folder, "worker.mjs")
 	flags := []string{
-		"--worker", "node " + worker, "--publisher", "node " + filepath.Join(folder, "publish.mjs"), "--uri-env", "MONGODB_URI",
+		"--worker", "node " + worker, "--publisher", "node " + filepath.Join(folder, "publish.mjs"),
 		"--only", "crash-after-side-effect",
 	}
 	failed = wantIsolatedTable(t, exitViolated, flags...)
@@ -101,6 +101,22 @@ func TestAKeyWithAnotherBodyIsRefusedAndReported(t *testing.T) {
 	out := wantJobsTable(t, exitViolated, []string{"-silent", "-charge", "changing", "-flaw", "limited"}, "--only", "crash-after-side-effect")
 	wantParts(t, out, "FAIL  changed in POST pay.example/charges", "fix: send the same request in every attempt", "422")
 	wantNone(t, out, "FAIL  undone", "FAIL  convergence", "BROKEN")
+}
+
+func TestAConflictWithARunningRequestIsNotFinal(t *testing.T) {
+	t.Parallel()
+	flags, only := []string{"-silent", "-write", "upsert", "-charge"}, []string{"--only", "conflict before POST"}
+	wantParts(t, wantJobsTable(t, exitViolated, append(flags, "final"), only...), "FAIL  lost in ledger", "fix: try again after the status 409")
+	wantParts(t, wantJobsTable(t, exitHolds, append(flags, "keyed"), only...), "gets the status 409", "its idempotency key is known")
+}
+
+func TestAWorkerThatNeverConnectsIsToldWhereItsConnectionStringIs(t *testing.T) {
+	t.Parallel()
+	const report = `echo "got ${MONGODB_URI%%:*} ${SHOP_DB%%:*}." >&2; exit 3`
+	wantParts(t, wantTable(t, exitUsage, report), "got mongodb .", "is in FENCEPOST_MONGODB_URI, MONGODB_URI, ", "--uri-env NAME")
+	wantParts(t, wantTable(t, exitUsage, report, "--uri-env", "SHOP_DB"), " mongodb.", "is in FENCEPOST_MONGODB_URI, SHOP_DB;")
+	wantParts(t, wantTable(t, exitUsage, report, "--uri-env", "$SHOP_DB"), "without a dollar sign")
+	wantParts(t, wantTable(t, exitUsage, report, "--only", "crash-after-effect"), "The rows are crash-before-handler, ")
 }
 
 func TestTheCallOfAnUnchangedWorkerOfTheProtocolIsJudged(t *testing.T) {

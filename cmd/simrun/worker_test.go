@@ -86,7 +86,7 @@ func runTestService(args []string) error {
 	flags.BoolVar(&s.jobs, "jobs", false, "work on a queue that does not follow the protocol")
 	flags.StringVar(&s.flaw, "flaw", "", "a bug of that queue, or a shape such as relay")
 	flags.BoolVar(&s.publish, "publish", false, "publish to that queue")
-	flags.StringVar(&s.charge, "charge", "", "plain, keyed, changing, which is keyed and has the time, or careless, which ignores the status")
+	flags.StringVar(&s.charge, "charge", "", "plain, keyed, changing (keyed, with the time), final (keyed, gives up at 409) or careless (ignores the status)")
 	flags.StringVar(&s.provider, "provider", "http://pay.example", "with $NAME for a variable")
 	flags.StringVar(&s.ledger, "ledger", "", "the database of the ledger")
 	flags.BoolVar(&s.watches, "watches", false, "take a job when it is inserted")
@@ -232,7 +232,7 @@ func (s testService) chargeCard(ctx context.Context, event string) error {
 	if err != nil {
 		return err
 	}
-	if s.charge == "keyed" || s.charge == "changing" {
+	if s.charge != "plain" && s.charge != "careless" {
 		request.Header.Set("Idempotency-Key", event)
 	}
 	client := http.DefaultClient
@@ -246,8 +246,14 @@ func (s testService) chargeCard(ctx context.Context, event string) error {
 	if answer.StatusCode != http.StatusOK && s.charge != "careless" {
 		err = errors.New(answer.Status)
 	}
+	if answer.StatusCode == http.StatusConflict && s.charge == "final" {
+		err = errDeclined
+	}
 	return errors.Join(err, answer.Body.Close())
 }
+
+// errDeclined ends a job without its line in the ledger.
+var errDeclined = errors.New("the card is declined")
 
 // post makes the handler visible.
 func (s testService) post(ctx context.Context, event engine.Event[bson.M]) error {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"time"
 
@@ -74,7 +75,8 @@ func (t *Table) runService(ctx context.Context, options player.Options, out io.W
 		result.Tables = append(result.Tables, singles.windows())
 	}
 	if len(result.Reports) == 0 {
-		return fmt.Errorf("--only %q: no row and no single fault of this service begins with it", t.Only)
+		return fmt.Errorf("--only %q: no row and no single fault of this service begins with it. With these flags it has:\n  %s",
+			t.Only, strings.Join(append(rows.NamesOf(service.Rows()), singles.offered...), "\n  "))
 	}
 	requireOneChecked(result.Reports...)
 	t.conclude(service, result)

@@ -100,6 +100,7 @@ func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
 	report := c.newReport()
 	var warnings warnings
 	options.Warn = warnings.add
+	options.Hint = firstOnly(masked{cmp.Or(c.Progress, out)})
 	c.introduce(out, db.description)
 	err = c.inject(ctx, options, out, report)
 	if err := db.close(); err != nil {
@@ -145,6 +146,12 @@ type masked struct{ io.Writer }
 func (m masked) Write(text []byte) (int, error) {
 	_, err := io.WriteString(m.Writer, redact.Known(string(text)))
 	return len(text), err
+}
+
+// firstOnly returns a function that prints a line, at its first call.
+func firstOnly(out io.Writer) func(line string) {
+	var once sync.Once
+	return func(line string) { once.Do(func() { fmt.Fprintln(out, line) }) }
 }
 
 // warnings collects those of runs that go on side by side.

@@ -35,6 +35,7 @@ type singles struct {
 	started int // trials so far
 	planned int // those of them that are reported
 	runs    []singleRun
+	offered []string // the names of the trials, whatever --only selects
 }
 
 // singleRun is a trial that has been judged.
@@ -98,6 +99,7 @@ func (s *singles) runAll() (err error) {
 	if !q.IsProtocol() {
 		trials = append(trials, rows.CrashesInBatch(&plain.Run)...)
 	}
+	s.offered = rows.NamesOf(trials)
 	_, err = s.tryEach(s.table.selected(trials))
 	return err
 }

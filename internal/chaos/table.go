@@ -98,10 +98,12 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	progress := masked{cmp.Or(t.Progress, out)}
 	if t.Service.IsBuiltIn() {
 		t.Plan.Workers = t.Variant.Replicas
-		if !slices.ContainsFunc(rows.Of(queue.Protocol(), t.Plan.Workers), t.selects) {
-			return nil, fmt.Errorf("--only %q: no row begins with it", t.Only)
+		if all := rows.Of(queue.Protocol(), t.Plan.Workers); !slices.ContainsFunc(all, t.selects) {
+			return nil, fmt.Errorf("--only %q: no row begins with it. The rows are %s", t.Only, strings.Join(rows.NamesOf(all), ", "))
 		}
 		t.Service.Events = []builtin.Event{{Topic: t.workload().Topics[0].Name, Data: "{}"}}
+	} else if err := rows.CheckOnly(t.Only); err != nil {
+		return nil, err
 	}
 	fmt.Fprintln(progress, "starting MongoDB and the workers")
 	whyRealTime := t.whyRealTime()
@@ -111,6 +113,7 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	}
 	var warnings warnings
 	options.Warn = warnings.add
+	options.Hint = firstOnly(progress)
 	result := &TableReport{}
 	if t.Service.IsBuiltIn() {
 		options.Workload = t.workload()
@@ -136,6 +139,9 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	}
 	if unused := t.Service.Routes.UnusedMocks(); len(unused) > 0 && ctx.Err() == nil {
 		options.Warn("--mock names a host that was never called, so check the spelling: " + strings.Join(unused, ", "))
+	}
+	if unused := t.Service.Routes.UnusedKeyRules(); len(unused) > 0 && ctx.Err() == nil {
+		options.Warn("no call had a key for these flags, so check the spelling: " + strings.Join(unused, ", "))
 	}
 	warnings.moveTo(result.Reports[0])
 	return result, result.print(out)

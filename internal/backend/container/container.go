@@ -10,8 +10,6 @@ import (
 	"log"
 	"net"
 	"net/netip"
-	"net/url"
-	"os"
 	"path"
 	"strings"
 	"time"
@@ -19,6 +17,7 @@ import (
 	docker "github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/testcontainers/testcontainers-go"
+	"github.com/testcontainers/testcontainers-go/wait"
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
@@ -43,19 +42,18 @@ var ErrNoDocker = errors.New("no Docker runs here")
 // on port 27017 by itself, as "simrun serve" does.
 func Start(ctx context.Context, image string) (uri string, remove func() error, err error) {
 	quiet := testcontainers.WithLogger(log.New(io.Discard, "", 0))
-	provider, err := testcontainers.NewDockerProvider(quiet)
-	if err == nil {
-		err = errors.Join(provider.Health(ctx), provider.Close())
-	}
+	host, err := daemonHost(ctx, quiet)
 	if err != nil {
 		return "", nil, fmt.Errorf("%w: %w", ErrNoDocker, err)
 	}
-	settings := []testcontainers.ContainerCustomizer{quiet, testcontainers.WithExposedPorts(port)}
+	// Docker may map a port only some time after the start.
+	settings := []testcontainers.ContainerCustomizer{
+		quiet, testcontainers.WithExposedPorts(port), testcontainers.WithWaitStrategy(wait.ForMappedPort(port)),
+	}
 	if strings.Contains(path.Base(image), "mongo") {
 		settings = append(settings, testcontainers.WithCmd("--replSet", "rs0"))
 	}
-	host := remoteHost()
-	if host == "" {
+	if host == "localhost" || net.ParseIP(host).IsLoopback() {
 		host, settings = loopback, append(settings, testcontainers.WithHostConfigModifier(publishOnLoopback))
 	}
 	running, err := testcontainers.Run(ctx, image, settings...)
@@ -78,13 +76,18 @@ func publishOnLoopback(config *docker.HostConfig) {
 	config.PortBindings = network.PortMap{network.MustParsePort(port): {{HostIP: netip.MustParseAddr(loopback)}}}
 }
 
-// remoteHost returns the other machine on which DOCKER_HOST says that Docker runs, or "".
-func remoteHost() string {
-	daemon, err := url.Parse(os.Getenv("DOCKER_HOST"))
-	if err != nil || daemon.Hostname() == "localhost" || net.ParseIP(daemon.Hostname()).IsLoopback() {
-		return ""
+// daemonHost returns the host at which Docker's published ports are reached. From inside a
+// container, that is its gateway.
+func daemonHost(ctx context.Context, quiet testcontainers.DockerProviderOption) (host string, err error) {
+	provider, err := testcontainers.NewDockerProvider(quiet)
+	if err != nil {
+		return "", err
 	}
-	return daemon.Hostname()
+	defer func() { err = errors.Join(err, provider.Close()) }()
+	if err := provider.Health(ctx); err != nil {
+		return "", err
+	}
+	return provider.DaemonHost(ctx)
 }
 
 // awaitPrimary returns the connection string of the container's server, once it is a primary.

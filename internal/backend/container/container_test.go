@@ -1,7 +1,6 @@
 package container
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -19,12 +18,14 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/mongosim"
 	"github.com/fencepost-sim/fencepost/internal/backend/mongo/wire"
+	loopbacktest "github.com/fencepost-sim/fencepost/internal/testutil/loopback"
 )
 
 // fakeDocker is as much of Docker's API as one container needs.
 type fakeDocker struct {
 	mu        sync.Mutex
 	published string // the port of the container's server; if it is empty, the start fails
+	unmapped  int    // the inspections that do not show that port yet
 	created   docker.CreateRequest
 	exists    bool
 }
@@ -57,6 +58,9 @@ func (d *fakeDocker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case strings.HasSuffix(call, "/start") && d.published == "":
 		w.WriteHeader(http.StatusInternalServerError)
 		fmt.Fprint(w, `{"message": "the disk is full"}`)
+	case strings.HasPrefix(call, "GET /containers/") && strings.HasSuffix(call, "/json") && d.unmapped > 0:
+		d.unmapped--
+		fmt.Fprint(w, `{"State": {"Running": true}, "HostConfig": {}, "Config": {}, "NetworkSettings": {"Ports": {}}}`)
 	case strings.HasPrefix(call, "GET /containers/") && strings.HasSuffix(call, "/json"):
 		fmt.Fprintf(w, `{"State": {"Running": true}, "HostConfig": {}, "Config": {},
 			"NetworkSettings": {"Ports": {%q: [{"HostIp": "127.0.0.1", "HostPort": %q}]}}}`, port, d.published)
@@ -76,19 +80,48 @@ func (d *fakeDocker) with(f func()) {
 	f()
 }
 
-func TestAContainerIsPublishedOnLoopbackAndRemoved(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+// serveModel gives the next container a server, whose port is mapped only after some time.
+func serveModel(t *testing.T, host string) net.Listener {
+	listener, err := net.Listen("tcp", host+":0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := wire.NewServer(wire.Options{Model: mongosim.New(mongosim.Options{Name: "rs0"})})
-	defer server.Close()
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	go func() { _ = server.Serve(ctx, listener) }()
-	daemon.with(func() { _, daemon.published, _ = net.SplitHostPort(listener.Addr().String()) })
+	t.Cleanup(func() { server.Close() })
+	go func() { _ = server.Serve(t.Context(), listener) }()
+	daemon.with(func() {
+		_, daemon.published, _ = net.SplitHostPort(listener.Addr().String())
+		daemon.unmapped = 5
+		daemon.created = docker.CreateRequest{}
+	})
+	return listener
+}
 
-	uri, remove, err := Start(ctx, Image)
+func TestAContainerIsReachedWhereTestcontainersSays(t *testing.T) {
+	if !loopbacktest.Only(t) {
+		return
+	}
+	t.Setenv("TESTCONTAINERS_HOST_OVERRIDE", loopbacktest.CardAddress)
+	listener := serveModel(t, loopbacktest.CardAddress)
+	uri, remove, err := Start(t.Context(), Image)
+	if err != nil || !strings.Contains(uri, listener.Addr().String()) {
+		t.Fatal(uri, err)
+	}
+	daemon.with(func() {
+		for _, bound := range daemon.created.HostConfig.PortBindings[network.MustParsePort(port)] {
+			if bound.HostIP.IsLoopback() {
+				t.Error("the port is published only on Docker's loopback")
+			}
+		}
+	})
+	if err := remove(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAContainerIsPublishedOnLoopbackAndRemoved(t *testing.T) {
+	listener := serveModel(t, loopback)
+	uri, remove, err := Start(t.Context(), Image)
 	if err != nil || !strings.Contains(uri, listener.Addr().String()) {
 		t.Fatal(uri, err)
 	}
@@ -122,16 +155,4 @@ func requireNoContainer(t *testing.T) {
 			t.Error("the container is left")
 		}
 	})
-}
-
-func TestOnlyAnotherMachineIsRemote(t *testing.T) {
-	for daemon, want := range map[string]string{
-		"": "", "unix:///run/docker.sock": "", "npipe:////./pipe/docker_engine": "", "tcp://127.0.0.1:2375": "",
-		"tcp://docker.example:2375": "docker.example", "ssh://ci@docker.example": "docker.example",
-	} {
-		t.Setenv("DOCKER_HOST", daemon)
-		if got := remoteHost(); got != want {
-			t.Errorf("%q: got %q", daemon, got)
-		}
-	}
 }

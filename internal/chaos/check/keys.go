@@ -42,6 +42,8 @@ func withCauses(harms []harm, data history.Data) []harm {
 	for i := range harms {
 		h := &harms[i]
 		switch r := causeOfRepeat(data, h.subject); {
+		case h.kind != Doubled && isReverted(data, h.subject):
+			h.line += "; a retry has repeated an earlier request, which has set its resource back"
 		case h.kind != Doubled:
 		case r.Match == outbound.ExpiredKey:
 			h.line += fmt.Sprintf(" with the same key after %v, but its provider remembers a key for only %s",
@@ -53,11 +55,30 @@ func withCauses(harms []harm, data history.Data) []harm {
 	return harms
 }
 
-func inWords(window time.Duration) string {
-	if window > time.Hour {
-		return fmt.Sprintf("%.0f hours", window.Hours())
+// isReverted reports whether a call has set a resource back that calls of a name write.
+func isReverted(data history.Data, name string) bool {
+	_, resource, _ := strings.Cut(name, " ")
+	return slices.ContainsFunc(Reverted(data), func(call string) bool { return strings.HasSuffix(call, " "+resource) })
+}
+
+// Reverted names the calls that have set their resource back to an earlier state.
+func Reverted(data history.Data) (names []string) {
+	for _, r := range data.Relations {
+		if r.Match == outbound.Reverts {
+			names = append(names, r.Name())
+		}
 	}
-	return fmt.Sprintf("%.0f minutes", window.Minutes())
+	return names
+}
+
+func inWords(window time.Duration) string {
+	switch {
+	case window > time.Hour && window%time.Hour == 0:
+		return fmt.Sprintf("%.0f hours", window.Hours())
+	case window > time.Minute && window%time.Minute == 0:
+		return fmt.Sprintf("%.0f minutes", window.Minutes())
+	}
+	return window.String()
 }
 
 func (h *harm) addDifference(r outbound.Relation) {
@@ -108,17 +129,13 @@ func checksOfRefusal(row string, run *history.Run, q *queue.Description, harms [
 // NeedSuccess has the further checks that a job cannot pass once its call is refused.
 var NeedSuccess = []string{"I1", "recovery in time", "as in the simulation", AttemptLimit}
 
-// TrustedHosts names those at which a key has made a repeat harmless, with a window that is short.
+// TrustedHosts names those at which a key has made a repeat harmless, each with the window that was
+// assumed for it.
 func TrustedHosts(data history.Data) (hosts []string) {
 	for _, r := range data.Relations {
-		if r.Match != outbound.SameKey {
-			continue
+		if r.Match == outbound.SameKey {
+			hosts = append(hosts, state.HostOf(r.Name())+" (for a retry within "+inWords(r.Call.KeyWindow())+")")
 		}
-		host := state.HostOf(r.Name())
-		if window := r.Call.KeyWindow(); window < outbound.UsualKeyWindow {
-			host += " (for a retry within " + inWords(window) + ")"
-		}
-		hosts = append(hosts, host)
 	}
 	return hosts
 }

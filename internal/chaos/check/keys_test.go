@@ -40,7 +40,7 @@ func wantAll(t *testing.T, text string, parts ...string) {
 }
 
 func TestADoubledCallSaysWhyItWasNoRepeat(t *testing.T) {
-	const send = `POST /send {"MessageDeduplicationId": "a"}`
+	const send = `POST /send {"QueueUrl": "q.fifo", "MessageDeduplicationId": "a"}`
 	for _, c := range []struct {
 		first, second string
 		want          []string
@@ -63,6 +63,25 @@ func TestADoubledCallSaysWhyItWasNoRepeat(t *testing.T) {
 			t.Errorf("a secret is shown: %+v", v)
 		}
 	}
+}
+
+func TestARetryThatSetsAResourceBackMustFinishItsWrites(t *testing.T) {
+	const processing, shipped = `PUT /status {"is": "processing"}`, `PUT /status {"is": "shipped"}`
+	plain := called(processing, shipped)
+	want := referenceOf(jobLife, plain, plain, plain)
+	whole := called(processing, shipped, processing, shipped)
+	if harms := want.compare(whole); len(harms) > 0 || !slices.Equal(Reverted(whole), []string{"PUT pay.example/status"}) {
+		t.Errorf("a whole retry has the harms %+v, and sets %q back", harms, Reverted(whole))
+	}
+	run := &history.Run{Data: called(processing, shipped, processing)}
+	checks := dataChecks(withCauses(want.compare(run.Data), run.Data))
+	wantAll(t, checks[0].Violations[0].What+FixOf(&checks[0], checks, run, false), "has set its resource back", "repeat all writes")
+}
+
+func TestAKeyThatASecondEndpointRefusesNamesItsScope(t *testing.T) {
+	run := &history.Run{Data: called(`POST /charges {"idempotency_key": "a"}`, `POST /refunds {"idempotency_key": "a"}`)}
+	checks := RefusedKeys(run.Data)
+	wantAll(t, FixOf(&checks[0], checks, run, false), "--idempotency-scope pay.example=endpoint")
 }
 
 func TestWhatFollowsFromARefusedKeyIsNoFinding(t *testing.T) {

@@ -66,4 +66,6 @@ type Visit struct {
 	IsOwn bool
 	// InTransaction holds for a write in a transaction.
 	InTransaction bool
+	// HasKey holds for a call that can conflict with a running request of its idempotency key.
+	HasKey bool
 }

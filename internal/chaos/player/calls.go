@@ -18,6 +18,7 @@ var callResults = map[outbound.Match]string{
 	outbound.FreshKey:     "● SIDE EFFECT, with a new idempotency key",
 	outbound.ExpiredKey:   "● SIDE EFFECT: its idempotency key has expired",
 	outbound.OtherContent: "● SIDE EFFECT, with other content than before",
+	outbound.Reverts:      "● SIDE EFFECT: it sets its resource back to an earlier state",
 	outbound.SameKey:      "no effect: its idempotency key is known",
 	outbound.SameResource: "no effect: it repeats an idempotent request",
 	outbound.ReusedKey:    "since its idempotency key was used with another path or body",
@@ -53,15 +54,20 @@ func (p *Process) Call(ctx context.Context, call *provider.Call) (answers bool) 
 			step.Result += ", " + callResults[performed.Match]
 		}
 		p.record(*step)
-		p.noteVisit(history.Visit{Point: call.Name, IsCommand: true, IsEffective: true, Writes: true, IsOwn: true})
+		p.noteVisit(history.Visit{Point: call.Name, IsCommand: true, IsEffective: true, Writes: true, IsOwn: true, HasKey: call.MayConflict()})
 		return true
 	}
 	outcome := r.director.Around(ctx, &Op{Process: p, Step: step}, func() Outcome {
 		return p.withFaults(call.Name, 0, perform, func() {})
 	})
 	r.Journal.NoteOwnCommand(call.Name, outcome != Answered)
-	if outcome == Refused {
+	switch outcome {
+	case Refused:
 		call.Decline()
+	case conflicted: // as when a proxy or an SDK has sent the request again after a timeout
+		perform()
+		call.Conflict()
+		p.Remark("gets the status 409, since a request with that key is still running")
 	}
-	return outcome == Answered || outcome == Refused
+	return outcome == Answered || outcome == Refused || outcome == conflicted
 }

@@ -129,9 +129,13 @@ func (r *Run) StartWorkers() error {
 // AwaitWorkers waits until all workers run and are ready.
 func (r *Run) AwaitWorkers() error {
 	var unready *rig.Program
+	began := time.Now()
 	_, err := r.Wait(r.ReadyTime(), func() bool {
 		r.noticeForeignPolls()
 		unready = r.UnreadyWorker()
+		if unready != nil && r.options.Hint != nil && time.Since(began) > hintTime && unready.IsGuarded && !r.hasConnectedWorker() {
+			r.options.Hint(fmt.Sprintf("%s has sent no command to MongoDB yet: %s", unready.Name, r.ConnectAdvice()))
+		}
 		return unready == nil
 	})
 	if err != nil || unready == nil {
@@ -139,17 +143,18 @@ func (r *Run) AwaitWorkers() error {
 	}
 	cause := "it has connected, but neither polls a collection nor waits on a change stream"
 	if p := unready.Running(); p == nil || !p.HasSentCommand() {
-		cause = "it has sent no command to MongoDB; it must read its connection string from " + r.uriVariable() +
-			", or from the variable that you name with --uri-env NAME"
+		cause = "it has sent no command to MongoDB: " + r.ConnectAdvice()
 	}
 	return fmt.Errorf("%w: %s is not ready after %v: %s%s", rig.ErrWorker, unready.Name, r.ReadyTime(), cause, unready.Stderr())
 }
 
-func (r *Run) uriVariable() string {
-	if network := r.options.Network; network != nil {
-		return network.URIVariable
-	}
-	return rig.URIVariable
+// hintTime is the real time after which a worker that has not connected gets a hint. It may still be
+// compiling, so the wait goes on.
+const hintTime = 5 * time.Second
+
+func (r *Run) hasConnectedWorker() bool {
+	running, _ := r.RunningWorkers()
+	return slices.ContainsFunc(running, (*Process).HasSentCommand)
 }
 
 // AwaitStreams waits until all workers are ready and have opened a change stream, since a

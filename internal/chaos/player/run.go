@@ -48,6 +48,8 @@ type Options struct {
 	HasTrials bool
 	// Say, if set, receives a line for each fault as it is injected.
 	Say io.Writer
+	// Hint, if set, gets a likely reason why a worker takes long to start.
+	Hint func(string)
 }
 
 // Director takes part in what the processes do. Its methods are called concurrently.
@@ -109,7 +111,7 @@ func Start(ctx context.Context, options Options, workers int, director Director)
 	if s := options.Service; !s.IsBuiltIn() || options.HasTrials {
 		options.Network = &rig.Network{
 			Routes: &s.Routes, Settings: slices.Concat(s.Workers, []string{s.Publisher, s.Load}, os.Environ()),
-			URIVariable: cmp.Or(s.URIVariable, rig.URIVariable), Unguarded: s.Unguarded,
+			URIVariable: s.URIVariable, Unguarded: s.Unguarded,
 		}
 	}
 	options.Names = cmp.Or(options.Names, &mongocmd.Names{})

@@ -40,7 +40,7 @@ type Service struct {
 	// Ignored has the collections and fields that are not compared. It may be nil.
 	Ignored *outcome.Ignored
 	// URIVariable is the environment variable in which the programs expect the connection string.
-	// Default: FENCEPOST_MONGODB_URI.
+	// Without it they get all the usual ones.
 	URIVariable string
 	// Concurrency is how many handlers of a topic a worker may run at once. Zero means unknown.
 	Concurrency int
@@ -97,12 +97,11 @@ func (r *Run) Upgrade(worker *rig.Program) {
 
 func (r *Run) shellCommand(p *rig.Process, line string) *exec.Cmd {
 	command := exec.CommandContext(r.Context, "sh", "-c", line)
-	// An inherited URIVariable may name a production server, so it is always overwritten.
-	command.Env = append(os.Environ(), rig.URIVariable+"="+p.URI(), history.HandlerVariable+"="+p.ReportURL()+handlerPath)
+	command.Env = append(os.Environ(), history.HandlerVariable+"="+p.ReportURL()+handlerPath)
 	if p.IsPublisher() {
 		command.Env = append(command.Env, fmt.Sprint(EventsVariable, "=", r.director.Jobs()))
 	}
-	if variable := r.options.Service.URIVariable; variable != "" {
+	for _, variable := range rig.URIVariables(r.options.Service.URIVariable) {
 		command.Env = append(command.Env, variable+"="+p.URI())
 	}
 	return command

@@ -16,6 +16,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outbound"
@@ -48,6 +49,8 @@ func ownAnswer(request *http.Request, call *outbound.Call) *answer {
 		return &answer{http.StatusOK, http.Header{"Content-Type": {"application/grpc"}}, http.Header{grpcStatus: {"0"}}, []byte(emptyMessage)}
 	case call.AsksForToken():
 		return jsonAnswer(http.StatusOK, `{"access_token":"fencepost","token_type":"Bearer","expires_in":3600}`)
+	case call.IsGraphQLQuery() && len(call.GraphQLBatch()) > 0:
+		return jsonAnswer(http.StatusOK, "["+strings.Repeat(`{"data":{}},`, len(call.GraphQLBatch())-1)+`{"data":{}}]`)
 	case call.IsGraphQLQuery():
 		return jsonAnswer(http.StatusOK, `{"data":{}}`)
 	case operation == "AmazonSQS.SendMessage": // its SDKs check the digest
@@ -61,14 +64,13 @@ func ownAnswer(request *http.Request, call *outbound.Call) *answer {
 
 const grpcStatus = "Grpc-Status"
 
+// grpcCodes has INVALID_ARGUMENT, ABORTED and UNAVAILABLE.
+var grpcCodes = map[int]string{http.StatusUnprocessableEntity: "3", http.StatusConflict: "10", http.StatusServiceUnavailable: "14"}
+
 func (a *answer) write(w http.ResponseWriter, isGRPC bool) {
 	if isGRPC && !outbound.IsGRPC(a.header) { // an error of the provider's own
-		const invalidArgument, unavailable = "3", "14"
 		w.Header().Set("Content-Type", "application/grpc")
-		w.Header().Set(grpcStatus, unavailable)
-		if a.status == http.StatusUnprocessableEntity {
-			w.Header().Set(grpcStatus, invalidArgument)
-		}
+		w.Header().Set(grpcStatus, cmp.Or(grpcCodes[a.status], grpcCodes[http.StatusServiceUnavailable]))
 		return
 	}
 	maps.Copy(w.Header(), a.header)
@@ -112,8 +114,6 @@ func (e *Endpoint) serveCall(w http.ResponseWriter, request *http.Request, host,
 		panic(http.ErrAbortHandler)
 	}
 	described := outbound.HTTP(host, request, body)
-	described.UseKey(e.provider.routes.keyNames...)
-	described.UseUsualKey()
 	call := e.provider.newCall(described, func() *answer {
 		if target == nil {
 			return ownAnswer(request, described)

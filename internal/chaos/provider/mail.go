@@ -113,6 +113,9 @@ func (s *mailSession) Data(message io.Reader) error {
 		_ = s.conn.Close() // hangs up
 		return net.ErrClosed
 	}
+	if call.answer.status == http.StatusUnprocessableEntity {
+		return &smtp.SMTPError{Code: 554, EnhancedCode: smtp.EnhancedCode{5, 6, 0}, Message: "this idempotency key was used for another mail"}
+	}
 	if call.answer.status != http.StatusOK {
 		return &smtp.SMTPError{Code: 451, EnhancedCode: smtp.EnhancedCode{4, 3, 0}, Message: "injected failure"}
 	}

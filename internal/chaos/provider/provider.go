@@ -101,13 +101,19 @@ type Call struct {
 	*outbound.Call
 
 	provider *Provider
+	// parts has the messages of a batch, or else the call itself.
+	parts []*outbound.Call
 	// ask gets the answer of the user's mock, or else the provider's own.
 	ask    func() *answer
 	answer *answer
 }
 
 func (p *Provider) newCall(described *outbound.Call, ask func() *answer) *Call {
-	return &Call{Name: described.Record.Source, Call: described, provider: p, ask: ask}
+	parts := described.Parts()
+	for _, part := range parts {
+		p.routes.setKey(part)
+	}
+	return &Call{Name: described.Record.Source, Call: described, provider: p, parts: parts, ask: ask}
 }
 
 // Result is what came of a call.
@@ -133,26 +139,39 @@ func (c *Call) Perform() Result {
 	result := c.Answer()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c.At = p.clock.Now()
-	relation, first := p.ledger.Find(c.Call)
-	result.Match = relation.Match
-	switch {
-	case result.IsRejected() && result.Match != outbound.ReusedKey:
-		return result
-	case result.IsRejected():
-	case result.Match == outbound.ReusedKey:
-		c.answer = written(outbound.RefuseReusedKey)
-	case result.Match.HasEffect():
-		p.ledger.Add(c.Call, c.answer)
-		if c.Key != "" {
-			go p.clock.Sleep(p.remembering, c.KeyWindow()-expiryMargin)
+	isRejected := result.IsRejected()
+	for i, part := range c.parts {
+		match := c.record(part, isRejected)
+		if i == 0 || (match.HasEffect() && !result.Match.HasEffect()) {
+			result.Match = match
 		}
-	default:
+	}
+	result.Status = c.answer.status
+	return result
+}
+
+// record adds a part of the call to the ledger, and corrects the answer. It needs the provider's
+// lock.
+func (c *Call) record(part *outbound.Call, isRejected bool) outbound.Match {
+	p := c.provider
+	part.At = p.clock.Now()
+	relation, first := p.ledger.Find(part)
+	switch match := relation.Match; {
+	case isRejected && match != outbound.ReusedKey:
+		return match
+	case isRejected:
+	case match == outbound.ReusedKey:
+		c.answer = written(outbound.RefuseReusedKey)
+	case match.HasEffect():
+		p.ledger.Add(part, c.answer)
+		if part.Key != "" {
+			go p.clock.Sleep(p.remembering, part.KeyWindow()-expiryMargin)
+		}
+	case part == c.Call: // the answer to another batch would not fit
 		c.answer = first
 	}
 	p.relations = append(p.relations, relation)
-	result.Status = c.answer.status
-	return result
+	return relation.Match
 }
 
 // expiryMargin is how long before a key expires a skip of the clock ends. A retry that is due by
@@ -163,6 +182,13 @@ const expiryMargin = 5 * time.Second
 // Decline answers the call as a provider does that is briefly unavailable.
 func (c *Call) Decline() {
 	c.answer = jsonAnswer(http.StatusServiceUnavailable, `{"error":{"message":"injected failure"}}`)
+}
+
+// Conflict answers the call as a provider does while an earlier request with its key is still
+// running. The caller has performed the call, which stands for that request.
+func (c *Call) Conflict() {
+	c.answer = jsonAnswer(http.StatusConflict,
+		`{"error":{"type":"idempotency_error","code":"idempotency_key_in_use","message":"a request with this key is still in progress"}}`)
 }
 
 // tlsConfig lets a server show a certificate for the name that its client asks for, or else for a

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -128,6 +129,27 @@ func TestCallsWithOneIdempotencyKeyCountOnce(t *testing.T) {
 	p.wantEffects(t, "POST pay.example/header")
 }
 
+func TestTheUserCorrectsTheKeysOfOneHost(t *testing.T) {
+	var routes Routes
+	must(t, errors.Join(
+		routes.AddKeyWindow("brief.example=1ns"), routes.AddKeyWindow("*.deaf.example=0"), routes.AddKeyScope("scoped.example=endpoint"),
+		routes.AddKeyField("named.example/a=id"), routes.AddKeyHeader("typo.example=Request-Id"),
+	))
+	p := newProcess(t, &routes)
+	for host, want := range map[string]string{
+		"usual.example": "a", "brief.example": "a b a b", "api.deaf.example": "a b a b", "scoped.example": "a b", "named.example": "a b",
+	} {
+		p.Reset()
+		for _, path := range []string{"a", "b", "a", "b"} {
+			p.post(t, "https://"+host+"/"+path, `{"id": 1}`, "Idempotency-Key", "k")
+		}
+		p.wantEffects(t, strings.Split("POST "+host+"/"+strings.ReplaceAll(want, " ", ",POST "+host+"/"), ",")...)
+	}
+	if got := routes.UnusedKeyRules(); !slices.Equal(got, []string{"--idempotency-header typo.example=Request-Id"}) {
+		t.Errorf("the unused rules are %q", got)
+	}
+}
+
 func TestAMockGetsEachRepeatAndTheCallerItsFirstAnswer(t *testing.T) {
 	var served atomic.Int64
 	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, served.Add(1)) }))
@@ -227,7 +249,8 @@ func TestMalformedRoutesAreRefused(t *testing.T) {
 	var r Routes
 	for i, err := range []error{
 		r.AddVariable("A=b"), r.AddMock("pay.example"), r.AddMock("=http://a"), r.AddMock("a=ftp://b"), r.Allow(""),
-		r.Allow("http://a/b"), r.Allow("a:port"), r.AddKeyHeader("a b"), r.AddKeyField(""),
+		r.Allow("http://a/b"), r.Allow("a:port"), r.AddKeyHeader("a b"), r.AddKeyField(""), r.AddKeyField("=a"),
+		r.AddKeyWindow("pay.example"), r.AddKeyWindow("pay.example=-1s"), r.AddKeyScope("pay.example=path"),
 	} {
 		if err == nil {
 			t.Errorf("route %d is accepted", i)

@@ -28,7 +28,7 @@ type Routes struct {
 	variables []string
 	mocks     map[string]*mock // by variable or host, with or without a port, in lower case
 	allowed   []*address
-	keyNames  []string
+	keyRules  []*keyRule
 	notes     notes
 }
 
@@ -56,10 +56,15 @@ var (
 // AddVariable names an environment variable that gets the provider's URL. Its name stands for the
 // host in the calls that arrive there.
 func (r *Routes) AddVariable(name string) error {
-	if !variableName.MatchString(name) {
-		return errors.New("must be the name of an environment variable, such as PAYMENTS_URL")
-	}
 	r.variables = append(r.variables, name)
+	return CheckVariable(name, "PAYMENTS_URL")
+}
+
+// CheckVariable returns an error, with an example, unless a name is that of an environment variable.
+func CheckVariable(name, example string) error {
+	if !variableName.MatchString(name) {
+		return errors.New("must be the name of an environment variable, without a dollar sign, such as " + example)
+	}
 	return nil
 }
 
@@ -121,24 +126,6 @@ func (r *Routes) Allow(text string) error {
 		return errors.New("must be a host, with or without a port, such as localhost:6379, or the absolute path of a Unix socket")
 	}
 	r.allowed = append(r.allowed, &address{host: strings.ToLower(host), port: port})
-	return nil
-}
-
-// AddKeyHeader names a further header that has an idempotency key.
-func (r *Routes) AddKeyHeader(name string) error {
-	if !headerName.MatchString(name) {
-		return errors.New("must be the name of a header, such as PayPal-Request-Id")
-	}
-	r.keyNames = append(r.keyNames, name)
-	return nil
-}
-
-// AddKeyField names a further field of a body or a query that has an idempotency key.
-func (r *Routes) AddKeyField(name string) error {
-	if !headerName.MatchString(strings.ReplaceAll(name, ".", "")) {
-		return errors.New("must be the name of a field, such as request_id or data.requestId")
-	}
-	r.keyNames = append(r.keyNames, name)
 	return nil
 }
 

@@ -26,7 +26,7 @@ type Network struct {
 	// Settings has the programs' commands and environment. A MongoDB that they name is out of
 	// bounds.
 	Settings []string
-	// URIVariable is the variable from which the programs read their connection string.
+	// URIVariable is the variable for the connection string that the user has named, if any.
 	URIVariable string
 	// Unguarded accepts that direct connections may reach real servers.
 	Unguarded bool
@@ -109,9 +109,8 @@ func (p *Process) route(to netip.AddrPort) netip.AddrPort {
 		return netip.AddrPortFrom(to.Addr(), uint16(actual))
 	}
 	if isMongoPort(to.Port(), append(slices.Clip(r.options.Network.Settings), r.options.URI)) {
-		r.Fail(fmt.Errorf("%w: %s connects to the MongoDB at %s, which may hold your data, so that was refused; "+
-			"it must read its connection string from %s, or from the variable that you name with --uri-env NAME",
-			ErrInconclusive, p.Name, net.JoinHostPort(host, port), r.options.Network.URIVariable))
+		r.Fail(fmt.Errorf("%w: %s connects to the MongoDB at %s, which may hold your data, so that was refused; %s",
+			ErrInconclusive, p.Name, net.JoinHostPort(host, port), r.ConnectAdvice()))
 		return netip.AddrPort{}
 	}
 	at, err := p.endpoint.Redirect(to)

@@ -134,7 +134,7 @@ func (g *Program) supervise() error {
 			return nil
 		}
 		if g.RunsOnce { // another run of it would publish some events twice
-			return fmt.Errorf("%w: %v%s", ErrPublisher, exitErr, g.Stderr())
+			return fmt.Errorf("%w: %v%s", ErrPublisher, exitErr, p.whyUnconnected()+g.Stderr())
 		}
 		failures++
 		if p.HasSentCommand() && (r.isUp.Load() || p.Observer.IsReady()) {
@@ -142,11 +142,20 @@ func (g *Program) supervise() error {
 		}
 		if failures == maxStartFailures {
 			return fmt.Errorf("%w: %s exited %d times before it was ready: %v%s", ErrWorker, g.Name, failures,
-				cmp.Or(exitErr, errExitsAtOnce), g.Stderr())
+				cmp.Or(exitErr, errExitsAtOnce), p.whyUnconnected()+g.Stderr())
 		}
 		r.Delay(pause)
 	}
 	return nil
+}
+
+// whyUnconnected returns the advice for a process that has never sent a command, to follow an error
+// message.
+func (p *Process) whyUnconnected() string {
+	if p.HasSentCommand() || !p.IsGuarded {
+		return ""
+	}
+	return "; it has sent no command to MongoDB: " + p.rig.ConnectAdvice()
 }
 
 var errExitsAtOnce = errors.New("it ends without an error, but must keep polling until SIGTERM")

@@ -22,9 +22,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 )
 
-// URIVariable is the environment variable with a process's connection string.
-const URIVariable = "FENCEPOST_MONGODB_URI"
-
 // Options configures a rig.
 type Options struct {
 	// URI is the connection string of the replica set.

@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
 // singleFault is a kind of fault at one position. Its span is in halves of a lease.
@@ -41,7 +42,7 @@ var singleFaults = []singleFault{
 	{faults.LoseCall, faults.Before, 0, atCommand},
 	{faults.LoseReply, faults.Unanswered, 0, atChange},
 	{faults.LateCommand, faults.Before, 1, atWrite},
-	{faults.Conflict, faults.Before, 0, func(v history.Visit) bool { return v.InTransaction }},
+	{faults.Conflict, faults.Before, 0, func(v history.Visit) bool { return v.InTransaction || v.HasKey }},
 	{faults.Refuse, faults.Before, 0, atCommand},
 }
 
@@ -114,11 +115,12 @@ func SingleFaults(q *queue.Description, scenes []Trial, runs []*history.Run) (tr
 }
 
 // IsUsual reports whether each table of a foreign queue has a single fault. Those are the crashes,
-// and a freeze after the claim: the row with a stall holds a handler that has begun, whose
-// transaction then expires and cannot do harm.
+// the conflict of a call with its own key, and a freeze after the claim: the row with a stall holds
+// a handler that has begun, whose transaction then expires and cannot do harm.
 func IsUsual(q *queue.Description, trial Trial) bool {
 	fault, _ := trial.Fault()
-	return fault.Kind == faults.Crash || (fault.Kind == faults.Freeze && q.IsClaim(fault.Point))
+	isOfKey := fault.Kind == faults.Conflict && state.HostOf(fault.Point) != ""
+	return fault.Kind == faults.Crash || isOfKey || (fault.Kind == faults.Freeze && q.IsClaim(fault.Point))
 }
 
 // CrashesInBatch returns a crash after each write and call of a run, with several events. A worker

@@ -11,7 +11,12 @@ import (
 // Assumptions lists what a pass takes for granted of the providers.
 func (s *Study) Assumptions() (sentences []string) {
 	if hosts := s.trusted.Sorted(); len(hosts) > 0 {
-		sentences = append(sentences, "It rests on these hosts honouring idempotency keys: "+strings.Join(hosts, ", "))
+		sentences = append(sentences, "It rests on these hosts honouring idempotency keys: "+strings.Join(hosts, ", ")+
+			". If one forgets sooner, give --idempotency-window")
+	}
+	if calls := s.reverted.Sorted(); len(calls) > 0 {
+		sentences = append(sentences, "It rests on no harm coming from these calls, by which a retry sets a resource back for a while: "+
+			strings.Join(calls, ", "))
 	}
 	if hosts := s.profile.Refreshes(); len(hosts) > 0 {
 		sentences = append(sentences, "It rests on these hosts not rotating refresh tokens, since a crash can lose the new one: "+strings.Join(hosts, ", "))

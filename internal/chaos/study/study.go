@@ -59,6 +59,7 @@ type Study struct {
 	bookkeeping, vouched history.Names
 	confirmed            history.Names // the losses that a new bench has shown
 	trusted              history.Names // the hosts at which a key has made a repeat harmless
+	reverted             history.Names // see check.Reverted
 }
 
 // Tries is how often a run is tried while a stall of the machine spoils it.
@@ -172,6 +173,7 @@ func (s *Study) judge(trial rows.Trial, round *player.Round, want *check.Referen
 		s.unchecked.Add(round.Data.Unlisted...)
 	}
 	s.trusted.Add(check.TrustedHosts(round.Data)...)
+	s.reverted.Add(check.Reverted(round.Data)...)
 	s.recurring.Add(v.Recurring...)
 	s.bookkeeping.Add(v.Bookkeeping...)
 	s.noteVouched(v)

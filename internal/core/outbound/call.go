@@ -12,7 +12,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -32,31 +31,41 @@ type Call struct {
 	// At is when it has arrived, on any clock that the calls of one ledger share.
 	At time.Time
 
-	// isIdempotent holds for PUT and DELETE (RFC 9110, 9.2.2).
-	isIdempotent bool
-	header       http.Header
+	method string // empty for a mail
+	header http.Header
+	// resource is its host, its path and its query.
+	resource url.URL
+	// body is its decompressed body, and message that of gRPC without its frame.
+	body, message string
 	// fields has the texts in its query, in its form, and at the top of its JSON body.
 	fields map[string]string
-	// queue is where a deduplication ID of SQS or SNS is valid, if Key is one.
-	queue string
+
+	// Key is valid at its whole host, unless it is a deduplication ID for a queue of SQS or SNS, or
+	// the user has scoped it to an endpoint.
+	queue, endpoint string
+	window          time.Duration // see SetKeyWindow
 }
 
 // HTTP describes a request with its body. The caller sets the key.
 func HTTP(host string, request *http.Request, body []byte) *Call {
-	c := &Call{
-		isIdempotent: request.Method == http.MethodPut || request.Method == http.MethodDelete,
-		header:       request.Header, fields: map[string]string{},
-	}
+	c := &Call{method: request.Method, header: request.Header, fields: map[string]string{}}
 	c.Record = state.New(state.Call, "")
 	c.Record.Set(state.KeyField, request.URL.Path)
 	c.addForm(request.URL.RawQuery)
+	query := url.Values{}
+	for name, value := range c.fields {
+		query.Set(name, value)
+	}
+	c.resource = url.URL{Host: host, Path: request.URL.Path, RawQuery: query.Encode()}
 	text, contentType := Decompressed(request.Header.Get("Content-Encoding"), string(body)), request.Header.Get("Content-Type")
+	c.body = text
 	switch {
 	case strings.HasPrefix(contentType, "application/x-www-form-urlencoded"):
 		c.addForm(text)
 	case IsGRPC(request.Header):
 		messages, _ := Unframed(text)
-		c.Record.Set("", strings.Join(messages, ""))
+		c.message = strings.Join(messages, "")
+		c.Record.Set("", c.message)
 	case text != "":
 		c.Record.Values = append(c.Record.Values, state.Value{Text: text, Type: contentType})
 		c.addJSON("", []byte(text))
@@ -79,22 +88,47 @@ func IsGRPC(header http.Header) bool {
 // Field returns the text of a field of the query or the body, or "".
 func (c *Call) Field(name string) string { return c.fields[name] }
 
-// AsksForToken reports whether the call exchanges lasting credentials for an OAuth token (RFC 6749,
-// 4.4 and 6, and RFC 7523). Any other grant uses up a code.
-func (c *Call) AsksForToken() bool {
-	grant := c.fields["grant_type"]
-	return grant == "client_credentials" || grant == "urn:ietf:params:oauth:grant-type:jwt-bearer" || c.RefreshesToken()
+// lastingGrants are those of OAuth that use nothing up (RFC 6749, 4.3, 4.4 and 6, and RFC 7522, 7523
+// and 8693). The others of these standards present a code, which is valid once.
+var lastingGrants = []string{
+	"password", "client_credentials", "refresh_token", "urn:ietf:params:oauth:grant-type:saml2-bearer",
+	"urn:ietf:params:oauth:grant-type:jwt-bearer", "urn:ietf:params:oauth:grant-type:token-exchange",
 }
+
+// AsksForToken reports whether the call exchanges lasting credentials for an OAuth token.
+func (c *Call) AsksForToken() bool { return slices.Contains(lastingGrants, c.fields["grant_type"]) }
 
 // RefreshesToken reports whether the call presents a refresh token. That lasts unless its provider
 // rotates it, which no request shows.
 func (c *Call) RefreshesToken() bool { return c.fields["grant_type"] == "refresh_token" }
 
-// IsGraphQLQuery reports whether the call is an operation of GraphQL that only reads.
+// IsGraphQLQuery reports whether the call is an operation of GraphQL that only reads, or a batch of
+// nothing but those.
 func (c *Call) IsGraphQLQuery() bool {
-	operation, ok := OperationIn(c.fields["query"], c.fields["operationName"])
-	return ok && operation.Kind != "mutation"
+	requests := c.GraphQLBatch()
+	if len(requests) == 0 {
+		requests = []GraphQLRequest{{c.fields["query"], c.fields["operationName"]}}
+	}
+	return !slices.ContainsFunc(requests, func(request GraphQLRequest) bool {
+		operation, ok := OperationIn(request.Query, request.OperationName)
+		return !ok || operation.Kind == "mutation"
+	})
 }
+
+// GraphQLRequest is the text of a document, and the name of one of its operations.
+type GraphQLRequest struct{ Query, OperationName string }
+
+// GraphQLBatch reads a body that is a list as a batch of requests.
+func (c *Call) GraphQLBatch() (requests []GraphQLRequest) {
+	_ = json.Unmarshal([]byte(c.body), &requests) // an item that is no request stays empty
+	return requests
+}
+
+// IsMail reports whether the call is a mail by SMTP.
+func (c *Call) IsMail() bool { return strings.HasPrefix(c.Record.Source, state.AnyMail+" ") }
+
+// IsGRPC reports whether the call is one of gRPC.
+func (c *Call) IsGRPC() bool { return IsGRPC(c.header) }
 
 // AWSOperation returns the name of an operation that AWS takes at the path "/", or "".
 func (c *Call) AWSOperation() string {
@@ -138,49 +172,6 @@ func (c *Call) addJSON(path string, raw json.RawMessage) {
 	default:
 		c.fields[path] = strings.TrimPrefix(c.fields[path]+","+string(raw), ",")
 	}
-}
-
-// usualKey matches the usual names of a key, and deduplicationID that of SQS and SNS, also in a
-// batch.
-var (
-	usualKey        = regexp.MustCompile(`(?i)^[^.]*idempotency[_-]?key$`)
-	deduplicationID = regexp.MustCompile(`^(Entries\.|PublishBatchRequestEntries\.member\.1\.)?MessageDeduplicationId$`)
-)
-
-// UsualKeyWindow is how long Stripe promises to keep a key, and is taken for every provider but SQS
-// and SNS, whose deduplication interval is queueKeyWindow.
-const (
-	UsualKeyWindow = 24 * time.Hour
-	queueKeyWindow = 5 * time.Minute
-)
-
-// KeyWindow returns how long the provider remembers the call's key after its effect.
-func (c *Call) KeyWindow() time.Duration {
-	if c.queue != "" {
-		return queueKeyWindow
-	}
-	return UsualKeyWindow
-}
-
-// UseKey takes the key from the first header or field that has one of the names.
-func (c *Call) UseKey(names ...string) {
-	for _, name := range names {
-		for _, key := range []string{c.header.Get(name), c.fields[name]} {
-			if c.Key != "" || key == "" {
-				continue
-			}
-			c.Key = key
-			if deduplicationID.MatchString(name) {
-				c.queue = "queue " + c.fields["QueueUrl"] + c.fields["TopicArn"]
-			}
-		}
-	}
-}
-
-// UseUsualKey takes the key from a header or a field that is named as providers name it.
-func (c *Call) UseUsualKey() {
-	names := slices.Concat(slices.Sorted(maps.Keys(c.header)), slices.Sorted(maps.Keys(c.fields)))
-	c.UseKey(slices.DeleteFunc(names, func(name string) bool { return !usualKey.MatchString(name) && !deduplicationID.MatchString(name) })...)
 }
 
 // Decompressed undoes a Content-Encoding. It returns any other body as it is.

@@ -6,6 +6,7 @@ import (
 	"mime"
 	"mime/multipart"
 	"mime/quotedprintable"
+	"net/http"
 	"net/mail"
 	"net/textproto"
 	"slices"
@@ -24,7 +25,11 @@ func Mail(host, from string, to []string, data string) *Call {
 	record.Set("from", from)
 	record.Set("to", strings.Join(slices.Sorted(slices.Values(to)), ","))
 	record.Set("body", body)
-	return &Call{Record: record}
+	call := &Call{Record: record}
+	if message, err := mail.ReadMessage(strings.NewReader(data)); err == nil {
+		call.header = http.Header(message.Header)
+	}
+	return call
 }
 
 // DecodeMail undoes the MIME encodings of a message. The body has all parts, one after the other.

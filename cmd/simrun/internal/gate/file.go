@@ -116,7 +116,10 @@ func (r reader) skip(section string) step {
 }
 
 // repeatable has the flags whose key takes a list.
-var repeatable = []string{"worker", "publish", "queue", "describe", "known", "ignore", "url-env", "mock", "allow", "idempotency-header", "idempotency-field"}
+var repeatable = []string{
+	"worker", "publish", "queue", "describe", "known", "ignore", "url-env", "mock", "allow",
+	"idempotency-header", "idempotency-field", "idempotency-window", "idempotency-scope",
+}
 
 // parseEntry passes the fields to a command as flags, and blames an error on the first field that
 // it mentions.
@@ -128,7 +131,7 @@ func parseEntry[T any](entry value, fields map[string]value, parse func([]string
 		if slices.Contains(repeatable, flag) {
 			values = fields[flag].items()
 		}
-		if flag == "mock" || flag == "describe" {
+		if slices.Contains([]string{"mock", "describe", "idempotency-window", "idempotency-scope"}, flag) {
 			values = asAssignments(values)
 		}
 		for _, v := range values {

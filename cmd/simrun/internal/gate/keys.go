@@ -15,12 +15,13 @@ var sectionKeys = map[string][]string{
 	"chaos": {
 		"scenario", "variant", "duration", "seed", "workers", "worker", "publish", "load", "database",
 		"uri-env", "mongodb", "concurrency", "known", "ignore", "url-env", "mock", "allow",
-		"idempotency-header", "idempotency-field", "unguarded", "step-down",
+		"idempotency-header", "idempotency-field", "idempotency-window", "idempotency-scope", "unguarded", "step-down",
 	},
 	"table": {
 		"mongodb", "variant", "worker", "publish", "workers", "database", "uri-env", "concurrency",
 		"single-faults", "only", "publisher", "queue", "parallel", "known", "ignore", "url-env", "mock",
-		"allow", "idempotency-header", "idempotency-field", "unguarded", "real-time", "describe",
+		"allow", "idempotency-header", "idempotency-field", "idempotency-window", "idempotency-scope",
+		"unguarded", "real-time", "describe",
 	},
 	"scenarios": {"names", "variants", "runs", "seed", "schedule", "guard"},
 	"search":    {"strategy", "runs", "seed", "depth", "coverage", "exercised"},

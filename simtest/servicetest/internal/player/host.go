@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"slices"
 	"time"
 
@@ -152,10 +153,20 @@ func (h *host) answered(r *http.Request, call *outbound.Call, answer *httptest.R
 	if answer.Code >= http.StatusBadRequest || found.Match == outbound.SameResource || (call.IsRead && slices.ContainsFunc(h.calls, known)) {
 		return
 	}
-	h.calls = append(h.calls, record)
+	if found.Match != outbound.Reverts {
+		h.calls = append(h.calls, record)
+	}
 	reply := observed.HostReply{At: h.player.Run.Advance(), Asked: fmt.Sprint(r.URL, record.Values), Body: answer.Body.String()}
 	h.player.seen.HostReplies = append(h.player.seen.HostReplies, reply)
-	if !call.IsRead {
-		h.ledger.Add(call, answer)
+	if call.IsRead {
+		return
+	}
+	for _, voided := range h.ledger.Add(call, answer) {
+		for i, other := range slices.Backward(h.calls) {
+			if reflect.DeepEqual(other, voided) {
+				h.calls = slices.Delete(h.calls, i, i+1)
+				break
+			}
+		}
 	}
 }
