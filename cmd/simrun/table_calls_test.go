@@ -105,9 +105,19 @@ func TestAKeyWithAnotherBodyIsRefusedAndReported(t *testing.T) {
 
 func TestAConflictWithARunningRequestIsNotFinal(t *testing.T) {
 	t.Parallel()
-	flags, only := []string{"-silent", "-write", "upsert", "-charge"}, []string{"--only", "conflict before POST"}
+	flags, only := []string{"-silent", "-write", "upsert", "-charge"}, []string{"--only", "write-conflict before POST"}
 	wantParts(t, wantJobsTable(t, exitViolated, append(flags, "final"), only...), "FAIL  lost in ledger", "fix: try again after the status 409")
 	wantParts(t, wantJobsTable(t, exitHolds, append(flags, "keyed"), only...), "gets the status 409", "its idempotency key is known")
+}
+
+func TestACallThatIsAlwaysGivenUpEndsTheTableOnlyIfNothingElseSucceeds(t *testing.T) {
+	t.Parallel()
+	table := func(wantExit int, flags ...string) string {
+		worker := service(t, append(flags, "-jobs", "-silent", "-hangs-up")...)
+		return wantIsolatedTable(t, wantExit, "--worker", worker, "--publisher", worker+" -publish", "--only", "crash-before-handler")
+	}
+	wantParts(t, table(exitHolds, "-charge", "keyed"), "crash-before-handler: ok", "ONLY IN PART", "No call to metrics.example")
+	wantParts(t, table(exitViolated), "inconclusive: the workers hang up on metrics.example")
 }
 
 func TestAWorkerThatNeverConnectsIsToldWhereItsConnectionStringIs(t *testing.T) {
@@ -143,8 +153,8 @@ func TestADirectConnectionIsRecordedUnlessItIsExcepted(t *testing.T) {
 	address := server.Listener.Addr().String()
 	only := []string{"--only", "crash-after-side-effect"}
 
-	wantParts(t, wantJobsTable(t, exitViolated, direct, only...), "FAIL  doubled in POST localhost/charges", "since no --mock names it: localhost:")
-	expectChaos(t, exitHolds, "since no --mock names it: localhost:",
+	wantParts(t, wantJobsTable(t, exitViolated, direct, only...), "FAIL  doubled in POST localhost/charges", "name it with --mock): localhost:")
+	expectChaos(t, exitHolds, "name it with --mock): localhost:",
 		"--worker", service(t, direct...), "--workers", "2", "--duration", "1s", "--publish", "order.created={}")
 	if calls.Load() > 0 {
 		t.Error("a server that nobody has named was asked")

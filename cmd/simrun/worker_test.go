@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -66,8 +67,10 @@ type testService struct {
 	retention, lease time.Duration
 	// ownAgent makes the client ignore the proxy variables.
 	ownAgent bool
-	listen   string
-	topics   string
+	// hangsUp makes the handler begin with a call that it gives up in the midst of its handshake.
+	hangsUp bool
+	listen  string
+	topics  string
 }
 
 func runTestService(args []string) error {
@@ -94,6 +97,7 @@ func runTestService(args []string) error {
 	flags.DurationVar(&s.retention, "retention", 0, "of the history")
 	flags.DurationVar(&s.lease, "lease", 0, "in place of a short one")
 	flags.BoolVar(&s.ownAgent, "own-agent", false, "connect directly")
+	flags.BoolVar(&s.hangsUp, "hangs-up", false, "give a call up once its server has shown a certificate")
 	flags.StringVar(&s.listen, "listen", "", "the address of a health check")
 	flags.StringVar(&s.topics, "topics", "order.created", "separated by commas")
 	if err := flags.Parse(args); err != nil {
@@ -220,6 +224,9 @@ func (s testService) writeLine(ctx context.Context, db *mongo.Database, event st
 
 // chargeCard calls an outside service, and prints its own credential as a careless program does.
 func (s testService) chargeCard(ctx context.Context, event string) error {
+	if s.hangsUp {
+		hangUp("metrics.example")
+	}
 	if s.charge == "" {
 		return nil
 	}
@@ -250,6 +257,12 @@ func (s testService) chargeCard(ctx context.Context, event string) error {
 		err = errDeclined
 	}
 	return errors.Join(err, answer.Body.Close())
+}
+
+func hangUp(host string) {
+	if conn, err := net.Dial("tcp", host+":443"); err == nil {
+		_ = tls.Client(conn, &tls.Config{ServerName: host, VerifyConnection: func(tls.ConnectionState) error { return conn.Close() }}).Handshake()
+	}
 }
 
 // errDeclined ends a job without its line in the ledger.

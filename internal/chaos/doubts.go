@@ -60,3 +60,11 @@ func (t *Table) reportPresumed(presumed []string, result *TableReport) {
 	t.unchecked(result, "the bookkeeping", notCheckedPrefix+"whether this is the queue's record of attempts, or the handler's data: "+names+
 		". Say which by giving the line \"bookkeeping\" of the queue's description, with or without it")
 }
+
+// reportDistrusted limits a pass if no call to a host has ever come through.
+func (t *Table) reportDistrusted(result *TableReport) {
+	if hosts := t.Service.Routes.Distrusted(); len(hosts) > 0 {
+		result.doubts = append(result.doubts, "No call to "+strings.Join(hosts, ", ")+" has got past its TLS handshake")
+		t.unchecked(result, "the calls to "+strings.Join(hosts, ", "), notCheckedPrefix+study.WhyDistrusted(hosts))
+	}
+}

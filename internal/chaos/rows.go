@@ -81,6 +81,7 @@ func (t *Table) runService(ctx context.Context, options player.Options, out io.W
 	requireOneChecked(result.Reports...)
 	t.conclude(service, result)
 	t.reportPresumed(presumed, result)
+	t.reportDistrusted(result)
 	if keys != nil {
 		t.reportKeys(service.Queue(), service.Plain.Data, keys, result)
 	}

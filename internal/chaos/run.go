@@ -182,7 +182,7 @@ func (c *Config) provisos(assumptions []string) []string {
 		sentences = append(sentences, "It does not cover what the workers do at "+strings.Join(hosts, ", ")+", because of --allow")
 	}
 	if _, gaps := c.Service.Routes.Notes(); len(gaps) > 0 {
-		sentences = append(sentences, "It does not cover "+inert.Text(strings.Join(gaps, ", ")))
+		sentences = append(sentences, "It does not cover these connections: "+inert.Text(strings.Join(gaps, ", ")))
 	}
 	if c.Service.Unguarded {
 		sentences = append(sentences, "It does not cover calls that have bypassed the proxy, because of --unguarded")

@@ -16,6 +16,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/loopback"
 )
 
 const span = 10 * time.Minute
@@ -146,6 +148,12 @@ func wantSleep(t *testing.T, args ...string) {
 func TestEachKindOfWaitEndsByTheClock(t *testing.T) {
 	for name := range sleeps {
 		t.Run(name, func(t *testing.T) { wantSleep(t, "sh", "-c", `"$0" "$1"; exit`, os.Args[0], name) })
+	}
+}
+
+func TestTheClockNeedsNoPrivilege(t *testing.T) {
+	if loopback.Only(t) {
+		wantSleep(t, "sh", "-c", `"$0" socket; exit`, os.Args[0])
 	}
 }
 

@@ -20,8 +20,9 @@ type Policy struct {
 	Send func(to netip.AddrPort) netip.AddrPort
 	// Resolver gets the DNS queries over UDP.
 	Resolver netip.AddrPort
-	// AllowsUnix decides about a Unix socket that is not among Own. An abstract name begins with @.
-	AllowsUnix func(path string) bool
+	// AllowsUnix decides about a Unix socket. An abstract name begins with @. isOwn says that the
+	// socket is among Own.
+	AllowsUnix func(path string, isOwn bool) bool
 	// Own gets the sockets that the process binds. Processes that share it may reach each other.
 	Own *Sockets
 	// Refused gets the name of each thing that the guard refuses by itself, such as IOURing.

@@ -167,7 +167,7 @@ func (g *guard) decideUnix(call *seccomp.Call, s socket, path string) seccomp.An
 		g.Own.unix.Store(s.inode, path)
 		return seccomp.Continue
 	}
-	if g.Own.hasUnix(path) || g.AllowsUnix(path) {
+	if g.AllowsUnix(path, g.Own.hasUnix(path)) {
 		return seccomp.Continue
 	}
 	if !nameServices.MatchString(path) {

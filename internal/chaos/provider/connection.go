@@ -54,8 +54,11 @@ func (e *Endpoint) serveConnection(conn net.Conn, host, port string) {
 			return
 		}
 		host = name
+		e.noteTLS(host, trusted)
 		client, first, isSilent = e.peek(secure, port, true)
-		e.noteTLS(host, len(first) > 0 || isSilent)
+		if len(first) > 0 || isSilent {
+			e.noteTLS(host, requested)
+		}
 	}
 	name := nameOf(host, port)
 	switch {
@@ -83,7 +86,7 @@ func (e *Endpoint) handshake(client *bufferedConn, host, port string) (secure *t
 		return secure, name
 	}
 	hasGivenUp := !hasCertificate || errors.Is(err, syscall.ECONNRESET) // it has not read the certificate
-	if !hasGivenUp && !e.noteTLS(name, false) && isRejection(err) {
+	if !hasGivenUp && e.noteTLS(name, hungUp) == hungUp && isRejection(err) {
 		e.reportUnlessClosed(fmt.Errorf("TLS to %s:%s has failed, as it does if the client has its own certificates; %s", name, port, trustAdvice))
 	}
 	return nil, name

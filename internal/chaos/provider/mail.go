@@ -25,7 +25,7 @@ func (e *Endpoint) serveMail(conn net.Conn, host, port string, isSecure bool) (i
 	server := smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) {
 		hasGreeted.Store(true)
 		if hasCertificate.Load() { // a client greets again after STARTTLS
-			e.noteTLS(host, true)
+			e.noteTLS(host, requested)
 		}
 		if isLocal(host) {
 			e.provider.routes.Note(answeredAsRelay, nameOf(host, port))
@@ -44,7 +44,7 @@ func (e *Endpoint) serveMail(conn net.Conn, host, port string, isSecure bool) (i
 	}
 	_ = server.Serve(listenerOf(conn)) // it ends with net.ErrClosed
 	if hasCertificate.Load() {
-		e.noteTLS(host, false)
+		e.noteTLS(host, hungUp)
 	}
 	return hasGreeted.Load()
 }

@@ -4,6 +4,7 @@ package provider
 // verdict says nothing of them.
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -37,7 +38,7 @@ var treatments = []struct {
 	Stopped:         {"refused or dropped, and so not compared", true},
 	Withheld:        {"refused, as in a container", false},
 	unused:          {"closed without a request of HTTP, gRPC or SMTP", true},
-	answeredAsLocal: {"answered in place of a server on this machine, since no --mock names it", false},
+	answeredAsLocal: {"answered in place of a server on this machine (if that is your mock, name it with --mock)", false},
 	answeredAsProxy: {"answered in place of a client's own proxy", false},
 	answeredAsRelay: {"answered in place of a mail server on this machine", false},
 }
@@ -46,9 +47,22 @@ var treatments = []struct {
 type notes struct {
 	mu    sync.Mutex
 	names map[Treatment]map[string]bool
-	// hangUps counts, by host, the TLS connections that have ended after our certificate, without a
-	// request. It is negative once one has had a request.
-	hangUps map[string]int
+	tls   map[string]tlsHistory // by host
+}
+
+// tlsProgress is how far a connection has come that has got our certificate.
+type tlsProgress int
+
+const (
+	hungUp    tlsProgress = iota // before the end of the handshake
+	trusted                      // it has completed the handshake
+	requested                    // it has also begun a request or a mail
+)
+
+// tlsHistory sums up the connections to one host.
+type tlsHistory struct {
+	furthest tlsProgress
+	count    int
 }
 
 // Note records the treatment of something with a name, such as "localhost:8080".
@@ -65,10 +79,13 @@ func (r *Routes) Note(treatment Treatment, name string) {
 	n.names[treatment][name] = true
 }
 
+// maxNames bounds a sentence, since a name may have a random part.
+const maxNames = 10
+
 // Notes returns a sentence for each treatment that has occurred, and apart from those the names at
 // which a call may have been missed.
 func (r *Routes) Notes() (sentences, gaps []string) {
-	for _, host := range r.hungUpOn(1) {
+	for _, host := range r.hostsWith(func(h tlsHistory) bool { return h.furthest < requested }) {
 		r.Note(unused, "TLS to "+host)
 	}
 	r.notes.mu.Lock()
@@ -78,6 +95,9 @@ func (r *Routes) Notes() (sentences, gaps []string) {
 		if len(names) == 0 {
 			continue
 		}
+		if len(names) > maxNames {
+			names = append(names[:maxNames], fmt.Sprintf("%d more", len(names)-maxNames))
+		}
 		sentences = append(sentences, t.words+": "+strings.Join(names, ", "))
 		if t.isGap {
 			gaps = append(gaps, names...)
@@ -86,35 +106,35 @@ func (r *Routes) Notes() (sentences, gaps []string) {
 	return sentences, gaps
 }
 
-// noteTLS takes a connection that has got a certificate. It reports whether the host has ever got a
-// request. A publisher's hang-ups do not count, since it exits in the midst of its calls.
-func (e *Endpoint) noteTLS(host string, isUsed bool) (wasEverUsed bool) {
+// noteTLS takes the progress of a connection, and returns the furthest of any to its host. A
+// publisher's do not count, since it may exit in the midst of a call.
+func (e *Endpoint) noteTLS(host string, progress tlsProgress) (furthest tlsProgress) {
+	if !e.caller.IsWorker {
+		return progress
+	}
 	n := &e.provider.routes.notes
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.hangUps == nil {
-		n.hangUps = map[string]int{}
+	if n.tls == nil {
+		n.tls = map[string]tlsHistory{}
 	}
-	if isUsed || n.hangUps[host] < 0 {
-		n.hangUps[host] = -1
-		return true
-	}
-	if e.caller.IsWorker {
-		n.hangUps[host]++
-	}
-	return false
+	n.tls[host] = tlsHistory{max(n.tls[host].furthest, progress), n.tls[host].count + 1}
+	return n.tls[host].furthest
 }
 
-// Distrusted lists the hosts whose certificate the clients seem to reject. Some clients only hang
-// up, as one does that gives a call up. So that must happen several times, and no call must ever
-// have come.
-func (r *Routes) Distrusted() []string { return r.hungUpOn(3) }
+// Distrusted lists the hosts whose certificate the workers seem to reject. Some clients then only
+// hang up, as one does that gives a call up. So that must happen several times, and no handshake
+// must ever have been completed.
+func (r *Routes) Distrusted() []string {
+	const minHangUps = 3
+	return r.hostsWith(func(h tlsHistory) bool { return h.furthest == hungUp && h.count >= minHangUps })
+}
 
-func (r *Routes) hungUpOn(times int) (hosts []string) {
+func (r *Routes) hostsWith(condition func(tlsHistory) bool) (hosts []string) {
 	r.notes.mu.Lock()
 	defer r.notes.mu.Unlock()
-	for host, count := range r.notes.hangUps {
-		if count >= times {
+	for host, history := range r.notes.tls {
+		if condition(history) {
 			hosts = append(hosts, host)
 		}
 	}

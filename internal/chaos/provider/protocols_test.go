@@ -7,12 +7,15 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"net/smtp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -128,6 +131,17 @@ func TestAHandshakeThatIsGivenUpIsNoDistrust(t *testing.T) {
 	}
 	if notes, _ := routes.Notes(); len(notes) > 0 || len(routes.Distrusted()) > 0 || len(p.unreadable) > 0 {
 		t.Errorf("got the notes %q, the distrusted hosts %q, and %d errors", notes, routes.Distrusted(), len(p.unreadable))
+	}
+	for range 5 { // as Node's fetch does that is aborted while it connects
+		conn, err := p.dial(t.Context(), "pay.example:443")
+		must(t, err)
+		secure := tls.Client(conn, &tls.Config{RootCAs: p.roots, ServerName: "pay.example"})
+		must(t, errors.Join(secure.Handshake(), secure.CloseWrite()))
+		_, _ = io.Copy(io.Discard, conn) // until the provider has closed it too
+		must(t, conn.Close())
+	}
+	if _, gaps := routes.Notes(); !slices.Equal(gaps, []string{"TLS to pay.example"}) || len(routes.Distrusted()) > 0 {
+		t.Errorf("got the gaps %q, and the distrusted hosts %q", gaps, routes.Distrusted())
 	}
 }
 

@@ -155,7 +155,9 @@ func (r *Resolver) lookUp(name string) (addresses []netip.Addr) {
 		addresses = []netip.Addr{r.addresses[name]}
 	}
 	for _, address := range addresses {
-		r.names[address] = name
+		if !isAllowed || !address.IsLoopback() { // an allowed name must not open the rest of this machine
+			r.names[address] = name
+		}
 	}
 	return addresses
 }

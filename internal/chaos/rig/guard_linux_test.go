@@ -254,7 +254,7 @@ func TestNoStandInGetsAnythingUnlessItIsAllowed(t *testing.T) {
 	const succeeds, card = "<nil>", loopback.CardAddress
 	denied := syscall.EACCES.Error()
 	cases := [][]string{ // a client, its address, and what must be seen
-		{"post", "127.0.0.1:8080", succeeds, "POST localhost/charges", "no --mock names it: localhost:8080"},
+		{"post", "127.0.0.1:8080", succeeds, "POST localhost/charges", "name it with --mock): localhost:8080"},
 		{"post", "[::1]:8080", succeeds, "POST localhost/charges"},
 		{"post", "0.0.0.0:8080", succeeds, "POST localhost/charges"},
 		{"post", card + ":8080", succeeds, "POST " + card + "/charges"},
@@ -308,7 +308,7 @@ func TestAServiceReachesItsOwnServersWhichAreNamed(t *testing.T) {
 	for _, c := range [][]string{
 		{"host", "127.0.0.1:8080", "404 Not Found", "the service itself is the server: localhost:8080"},
 		{"host", "[::1]:0", "404 Not Found", "the service itself is the server: localhost:*"},
-		{"host-unix", filepath.Join(t.TempDir(), "s"), "<nil>"},
+		{"host-unix", filepath.Join(t.TempDir(), "s"), "<nil>", "the service itself is the server: its own Unix sockets"},
 	} {
 		runGuarded(t, "worker", &provider.Routes{}, []string{os.Args[0], c[0], c[1]}, c[2:]...)
 	}

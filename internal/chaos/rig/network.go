@@ -49,8 +49,7 @@ func (p *Process) startGuarded() (err error) {
 	if seccomp.Available() == nil {
 		rules = netguard.Policy{
 			Connect: p.route, Listen: p.listenAt, Send: p.routeDatagram, Resolver: r.Provider.ResolverAddress(),
-			Own: &r.sockets, Refused: r.noteRefusal,
-			AllowsUnix: func(path string) bool { return r.options.Network.Routes.AllowsUnix(path, !p.IsPublisher()) },
+			AllowsUnix: p.allowsUnix, Own: &r.sockets, Refused: r.noteRefusal,
 			Blind: func(err error) {
 				r.Fail(fmt.Errorf("%w: the connections of %s cannot be inspected, as when it becomes another user: %w; run it as the user of simrun",
 					ErrInconclusive, p.Name, err))
@@ -123,6 +122,7 @@ func (p *Process) routeDatagram(to netip.AddrPort) netip.AddrPort {
 	r := p.rig
 	isLocal := to.Addr().IsLoopback() && r.Provider.NameOf(to.Addr()) == to.Addr().String()
 	if isLocal && r.sockets.OwnerOfUDP(to.Port()) == netguard.Guarded {
+		p.noteOwnServer("UDP between its own sockets")
 		return to
 	}
 	at, err := p.endpoint.Send(to)
@@ -147,10 +147,25 @@ func (p *Process) localPort(port uint16) (actual uint16, isOwn bool) {
 	if !isFixed { // the kernel draws another for each process
 		suffix = ":*"
 	}
-	if !p.IsPublisher() {
-		r.options.Network.Routes.Note(provider.OwnServer, "localhost"+suffix)
-	}
+	p.noteOwnServer("localhost" + suffix)
 	return actual, true
+}
+
+// allowsUnix implements netguard.Policy.AllowsUnix. With Unguarded, the command may ask a daemon
+// such as Docker's to start the worker.
+func (p *Process) allowsUnix(path string, isOwn bool) bool {
+	if isOwn {
+		p.noteOwnServer("its own Unix sockets")
+	}
+	network := p.rig.options.Network
+	return isOwn || network.Routes.AllowsUnix(path, !p.IsPublisher()) || network.Unguarded
+}
+
+// noteOwnServer leaves the publisher out, whose calls are never compared.
+func (p *Process) noteOwnServer(name string) {
+	if !p.IsPublisher() {
+		p.rig.options.Network.Routes.Note(provider.OwnServer, name)
+	}
 }
 
 // actualPort returns the port that listenAt has given in place of another. A process's own server

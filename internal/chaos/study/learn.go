@@ -38,9 +38,8 @@ func (s *Study) learn(progress io.Writer) error {
 	s.pool.isSingleUse.Store(s.Queue().OnlyWatches())
 	fmt.Fprintf(progress, "the workers are ready; %d runs without a fault give the reference\n", samples)
 	rounds, err := s.sample(s.pool, 1)
-	if hosts := service.Routes.Distrusted(); len(hosts) > 0 {
-		return fmt.Errorf("%w: the workers close their TLS connections to %s without a request, as a client does that has its own "+
-			"certificates; let it trust those in $SSL_CERT_FILE, or give it a URL with --url-env NAME", rig.ErrInconclusive, strings.Join(hosts, ", "))
+	if hosts := service.Routes.Distrusted(); len(hosts) > 0 && (err != nil || !s.hasHandled(rounds[0])) {
+		return fmt.Errorf("%w: %s", rig.ErrInconclusive, WhyDistrusted(hosts))
 	}
 	if err != nil {
 		return err
@@ -73,6 +72,20 @@ func (s *Study) learn(progress io.Writer) error {
 		fmt.Fprintf(progress, "a job's life: %s\n", q.Life())
 	}
 	return nil
+}
+
+// WhyDistrusted explains the hosts of provider.Routes.Distrusted.
+func WhyDistrusted(hosts []string) string {
+	return "the workers hang up on " + strings.Join(hosts, ", ") + " in each TLS handshake, as a client does that always gives " +
+		"up, or has its own certificates; let it trust those in $SSL_CERT_FILE, or give it a URL with --url-env NAME"
+}
+
+// hasHandled reports whether the handler of a run without faults has had an effect, and has needed
+// no retry. A call that it has given up is then no reason to end the table.
+func (s *Study) hasHandled(round *player.Round) bool {
+	q, _ := s.Queue().WithLife([]*history.Run{&round.Run}, s.pool.first.IsOfProtocol) // learnLife reports that error
+	_, isRetried := q.Reclaimed(round.Trace)
+	return len(q.Starts) > 0 && !isRetried
 }
 
 func (s *Study) learnLife(runs []*history.Run) error {
