@@ -1,7 +1,7 @@
 package clock
 
-// The kernel would send SIGALRM by the real clock, so the clock keeps a process's ITIMER_REAL in its
-// place. Like the kernel's, that timer survives exec(2), and a forked child has none.
+// The kernel would send SIGALRM by the real clock, so the clock keeps a process's ITIMER_REAL in
+// its place. Like the kernel's, that timer survives exec(2), and a forked child has none.
 
 import (
 	"encoding/binary"

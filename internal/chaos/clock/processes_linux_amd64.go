@@ -173,7 +173,8 @@ func (c *Clock) isIdle() bool {
 	return !c.hasPendingCall() && c.cpuTime() == before
 }
 
-// hasPendingCall reports whether a thread waits for a supervisor, and forgets those that have ended.
+// hasPendingCall reports whether a thread waits for a supervisor, and forgets those that have
+// ended.
 func (c *Clock) hasPendingCall() (isPending bool) {
 	c.supervisors = slices.DeleteFunc(c.supervisors, func(s *seccomp.Supervisor) bool {
 		waits, hasEnded := s.State()

@@ -1,9 +1,9 @@
 package clock
 
-// The timeouts of blocking sockets, SO_RCVTIMEO and SO_SNDTIMEO. To see every read(2) would slow all
-// programs down. So the clock notes the sockets that get a timeout, and looks for threads that wait
-// on one before each skip. A stop of the process would fail such a wait with EINTR (signal(7)), so
-// the clock wakes the threads of these programs one by one, with ptrace(2).
+// The timeouts of blocking sockets, SO_RCVTIMEO and SO_SNDTIMEO. To see every read(2) would slow
+// all programs down. So the clock notes the sockets that get a timeout, and looks for threads that
+// wait on one before each skip. A stop of the process would fail such a wait with EINTR
+// (signal(7)), so the clock wakes the threads of these programs one by one, with ptrace(2).
 
 import (
 	"bytes"
@@ -45,7 +45,8 @@ func (c *Clock) noteSocketTimeout(call *seccomp.Call) seccomp.Answer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.owner(call.Thread)
-	// A stop under ptrace would end our own wait for a direct child, which is only ever the database.
+	// A stop under ptrace would end our own wait for a direct child, which is only ever the
+	// database.
 	if p == nil || p.id == p.command.id {
 		return seccomp.Continue
 	}

@@ -15,8 +15,8 @@ type Policy struct {
 	Connect func(to netip.AddrPort) netip.AddrPort
 	// Listen decides about a TCP socket that asks for a fixed port.
 	Listen func(at netip.AddrPort) netip.AddrPort
-	// Send decides about UDP other than DNS. It is also asked about a socket that never sends, since
-	// programs connect one to learn their own address.
+	// Send decides about UDP other than DNS. It is also asked about a socket that never sends,
+	// since programs connect one to learn their own address.
 	Send func(to netip.AddrPort) netip.AddrPort
 	// Resolver gets the DNS queries over UDP.
 	Resolver netip.AddrPort

@@ -148,8 +148,8 @@ func (r *Run) AwaitWorkers() error {
 	return fmt.Errorf("%w: %s is not ready after %v: %s%s", rig.ErrWorker, unready.Name, r.ReadyTime(), cause, unready.Stderr())
 }
 
-// hintTime is the real time after which a worker that has not connected gets a hint. It may still be
-// compiling, so the wait goes on.
+// hintTime is the real time after which a worker that has not connected gets a hint. It may still
+// be compiling, so the wait goes on.
 const hintTime = 5 * time.Second
 
 func (r *Run) hasConnectedWorker() bool {

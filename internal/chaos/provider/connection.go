@@ -17,7 +17,6 @@ import (
 	"regexp"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 )
 
@@ -85,8 +84,9 @@ func (e *Endpoint) handshake(client *bufferedConn, host, port string) (secure *t
 	if err == nil {
 		return secure, name
 	}
-	hasGivenUp := !hasCertificate || errors.Is(err, syscall.ECONNRESET) // it has not read the certificate
-	if !hasGivenUp && e.noteTLS(name, hungUp) == hungUp && isRejection(err) {
+	if !hasCertificate {
+		e.noteTLS(name, gaveUp)
+	} else if e.noteTLS(name, hungUp) == hungUp && isRejection(err) {
 		e.reportUnlessClosed(fmt.Errorf("TLS to %s:%s has failed, as it does if the client has its own certificates; %s", name, port, trustAdvice))
 	}
 	return nil, name

@@ -50,11 +50,12 @@ type notes struct {
 	tls   map[string]tlsHistory // by host
 }
 
-// tlsProgress is how far a connection has come that has got our certificate.
+// tlsProgress is how far a TLS connection has come.
 type tlsProgress int
 
 const (
-	hungUp    tlsProgress = iota // before the end of the handshake
+	gaveUp    tlsProgress = iota // before our certificate
+	hungUp                       // after it, and before the end of the handshake
 	trusted                      // it has completed the handshake
 	requested                    // it has also begun a request or a mail
 )
@@ -62,7 +63,7 @@ const (
 // tlsHistory sums up the connections to one host.
 type tlsHistory struct {
 	furthest tlsProgress
-	count    int
+	hangUps  int
 }
 
 // Note records the treatment of something with a name, such as "localhost:8080".
@@ -118,8 +119,13 @@ func (e *Endpoint) noteTLS(host string, progress tlsProgress) (furthest tlsProgr
 	if n.tls == nil {
 		n.tls = map[string]tlsHistory{}
 	}
-	n.tls[host] = tlsHistory{max(n.tls[host].furthest, progress), n.tls[host].count + 1}
-	return n.tls[host].furthest
+	history := n.tls[host]
+	history.furthest = max(history.furthest, progress)
+	if progress == hungUp {
+		history.hangUps++
+	}
+	n.tls[host] = history
+	return history.furthest
 }
 
 // Distrusted lists the hosts whose certificate the workers seem to reject. Some clients then only
@@ -127,7 +133,7 @@ func (e *Endpoint) noteTLS(host string, progress tlsProgress) (furthest tlsProgr
 // must ever have been completed.
 func (r *Routes) Distrusted() []string {
 	const minHangUps = 3
-	return r.hostsWith(func(h tlsHistory) bool { return h.furthest == hungUp && h.count >= minHangUps })
+	return r.hostsWith(func(h tlsHistory) bool { return h.furthest == hungUp && h.hangUps >= minHangUps })
 }
 
 func (r *Routes) hostsWith(condition func(tlsHistory) bool) (hosts []string) {

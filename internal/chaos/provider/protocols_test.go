@@ -129,10 +129,15 @@ func TestAHandshakeThatIsGivenUpIsNoDistrust(t *testing.T) {
 		go func() { _ = tls.Client(abandoningConn{client}, &tls.Config{ServerName: "pay.example"}).Handshake() }()
 		p.endpoint.serveConnection(server, "pay.example", "443")
 	}
-	if notes, _ := routes.Notes(); len(notes) > 0 || len(routes.Distrusted()) > 0 || len(p.unreadable) > 0 {
-		t.Errorf("got the notes %q, the distrusted hosts %q, and %d errors", notes, routes.Distrusted(), len(p.unreadable))
+	wantOnlyNamed := func() {
+		t.Helper()
+		_, gaps := routes.Notes()
+		if !slices.Equal(gaps, []string{"TLS to pay.example"}) || len(routes.Distrusted()) > 0 || len(p.unreadable) > 0 {
+			t.Errorf("got the gaps %q, the distrusted hosts %q, and %d errors", gaps, routes.Distrusted(), len(p.unreadable))
+		}
 	}
-	for range 5 { // as Node's fetch does that is aborted while it connects
+	wantOnlyNamed()
+	for range 5 { // after the handshake
 		conn, err := p.dial(t.Context(), "pay.example:443")
 		must(t, err)
 		secure := tls.Client(conn, &tls.Config{RootCAs: p.roots, ServerName: "pay.example"})
@@ -140,9 +145,7 @@ func TestAHandshakeThatIsGivenUpIsNoDistrust(t *testing.T) {
 		_, _ = io.Copy(io.Discard, conn) // until the provider has closed it too
 		must(t, conn.Close())
 	}
-	if _, gaps := routes.Notes(); !slices.Equal(gaps, []string{"TLS to pay.example"}) || len(routes.Distrusted()) > 0 {
-		t.Errorf("got the gaps %q, and the distrusted hosts %q", gaps, routes.Distrusted())
-	}
+	wantOnlyNamed()
 }
 
 func TestAUnaryCallOfGRPCIsRecordedMockedOrFailed(t *testing.T) {

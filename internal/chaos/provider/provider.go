@@ -192,7 +192,8 @@ func (c *Call) Conflict() {
 }
 
 // tlsConfig lets a server show a certificate for the name that its client asks for, or else for a
-// host, and calls onIssue just before. It prefers HTTP/1, so only a client that needs HTTP/2 gets it.
+// host, and calls onIssue just before. It prefers HTTP/1, so only a client that needs HTTP/2 gets
+// it.
 func (p *Provider) tlsConfig(host string, onIssue func()) *tls.Config {
 	return &tls.Config{
 		NextProtos: []string{"http/1.1", "h2"},

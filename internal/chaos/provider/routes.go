@@ -60,7 +60,8 @@ func (r *Routes) AddVariable(name string) error {
 	return CheckVariable(name, "PAYMENTS_URL")
 }
 
-// CheckVariable returns an error, with an example, unless a name is that of an environment variable.
+// CheckVariable returns an error, with an example, unless a name is that of an environment
+// variable.
 func CheckVariable(name, example string) error {
 	if !variableName.MatchString(name) {
 		return errors.New("must be the name of an environment variable, without a dollar sign, such as " + example)

@@ -88,8 +88,8 @@ func IsGRPC(header http.Header) bool {
 // Field returns the text of a field of the query or the body, or "".
 func (c *Call) Field(name string) string { return c.fields[name] }
 
-// lastingGrants are those of OAuth that use nothing up (RFC 6749, 4.3, 4.4 and 6, and RFC 7522, 7523
-// and 8693). The others of these standards present a code, which is valid once.
+// lastingGrants are those of OAuth that use nothing up (RFC 6749, 4.3, 4.4 and 6, and RFC 7522,
+// 7523 and 8693). The others of these standards present a code, which is valid once.
 var lastingGrants = []string{
 	"password", "client_credentials", "refresh_token", "urn:ietf:params:oauth:grant-type:saml2-bearer",
 	"urn:ietf:params:oauth:grant-type:jwt-bearer", "urn:ietf:params:oauth:grant-type:token-exchange",

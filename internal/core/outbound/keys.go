@@ -21,8 +21,8 @@ const (
 )
 
 // usualKey matches the usual names of a key. A mail server passes a header on without reading it,
-// so of a mail's only usualMailKey counts. deduplicationID matches the key of SQS and SNS, also in a
-// batch.
+// so of a mail's only usualMailKey counts. deduplicationID matches the key of SQS and SNS, also in
+// a batch.
 var (
 	usualKey        = regexp.MustCompile(`(?i)^[^.]*idempotency[_-]?key$`)
 	deduplicationID = regexp.MustCompile(`^(Entries\.|PublishBatchRequestEntries\.member\.1\.)?MessageDeduplicationId$`)

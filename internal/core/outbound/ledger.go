@@ -59,8 +59,8 @@ type entry[Answer any] struct {
 }
 
 // Add records a call that has had an effect. A call that Reverts adds no record. Instead it voids
-// the calls that it overwrites, whose records Add returns: so a retry that repeats all its writes to
-// a resource leaves the records of a single attempt, and one that stops halfway lacks the rest.
+// the calls that it overwrites, whose records Add returns: so a retry that repeats all its writes
+// to a resource leaves the records of a single attempt, and one that stops halfway lacks the rest.
 func (l *Ledger[Answer]) Add(call *Call, answer Answer) (voided []state.Record) {
 	found, _ := l.Find(call)
 	for i := len(l.entries) - 1; found.Match == Reverts && l.entries[i].call != found.Earlier; i-- {

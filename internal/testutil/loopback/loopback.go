@@ -1,9 +1,10 @@
-// Package loopback runs a test in a network namespace that has no way out, so that a real client can
-// reach no real server, whatever the code under test does.
+// Package loopback runs a test in a network namespace that has no way out, so that a real client
+// can reach no real server, whatever the code under test does.
 //
 // The namespace resembles a developer's machine, since clients behave differently on a bare one. It
 // has a network card with the default route, which leads nowhere. Its name server is on loopback,
-// as Ubuntu's is, and nothing listens there. The test runs as an ordinary user, who may use any port.
+// as Ubuntu's is, and nothing listens there. The test runs as an ordinary user, who may use any
+// port.
 package loopback
 
 import (
