@@ -191,13 +191,18 @@ func (c *Config) provisos(assumptions []string) []string {
 }
 
 func (c *Config) name() string {
-	switch {
-	case c.Scenario == nil:
+	if c.Scenario == nil {
 		return "drawn faults" // released in results.json
-	case !c.Service.IsBuiltIn():
-		return c.Scenario.Name
 	}
-	return c.Scenario.Name + " " + c.Variant.String()
+	return c.nameOf(c.Scenario.Name)
+}
+
+// nameOf returns the name of the result of a scenario, or of a row.
+func (c *Config) nameOf(scenario string) string {
+	if c.Service.IsBuiltIn() {
+		return scenario + " " + c.Variant.String()
+	}
+	return scenario
 }
 
 func (c *Config) introduce(out io.Writer, database string) {

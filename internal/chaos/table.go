@@ -210,11 +210,9 @@ func (t *Table) selected(trials []rows.Trial) []rows.Trial {
 
 // rowReport returns an empty report for a row.
 func (t *Table) rowReport(name string) *Report {
-	config := t.Config
-	config.Scenario = &scenarios.Scenario{Name: name}
-	config.Again = t.only(name)
-	report := config.newReport()
-	report.known = &t.Known
+	report := t.newReport()
+	report.Result.Name = t.nameOf(name)
+	report.Result.Reproduce = t.only(name)
 	report.window = name
 	return report
 }
