@@ -12,9 +12,10 @@
 //	...
 //	err = eng.Close(ctx)
 //
-// Start with [Open], [Topic.Subscribe] and [Topic.Publish]. Alert on [Engine.Health], and use
-// [Engine.Ready] for a readiness probe. [Engine.History] and [Engine.Backlog] show what has
-// happened and what is waiting. Package engine/operate retries, dismisses and pauses.
+// Start with [Open], [Topic.Subscribe] and [Topic.Publish]; [Topic.Schedule] publishes
+// periodically. Alert on [Engine.Health], and use [Engine.Ready] for a readiness probe.
+// [Engine.History] and [Engine.Backlog] show what has happened and what is waiting. Package
+// engine/operate retries, dismisses and pauses.
 //
 // # Order
 //

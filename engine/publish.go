@@ -152,13 +152,20 @@ const (
 // maxOrderingKey bounds a key, which is part of two indexes.
 const maxOrderingKey = 1000
 
+func validateOrderingKey(key string) error {
+	if len(key) > maxOrderingKey || !utf8.ValidString(key) {
+		return &ConfigurationError{"OrderingKey", fmt.Sprintf("%.40s", key), "at most 1000 bytes of UTF-8"}
+	}
+	return nil
+}
+
 // encode also checks the size of the event.
 func encode[T any](e *Engine, topic string, data T, options PublishOptions) (publisher.Message, error) {
 	if options.Delay > century {
 		return publisher.Message{}, &ConfigurationError{"Delay", options.Delay, "at most 100 years"}
 	}
-	if key := options.OrderingKey; len(key) > maxOrderingKey || !utf8.ValidString(key) {
-		return publisher.Message{}, &ConfigurationError{"OrderingKey", fmt.Sprintf("%.40s", key), "at most 1000 bytes of UTF-8"}
+	if err := validateOrderingKey(options.OrderingKey); err != nil {
+		return publisher.Message{}, err
 	}
 	encoded, format, err := payload.Encode(e.codec, data)
 	if err != nil {

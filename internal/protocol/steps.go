@@ -40,6 +40,8 @@ const (
 	EventKeep         store.Point = "event.keep"
 	EventDelete       store.Point = "event.delete"
 
+	ScheduleAdvance store.Point = "schedule.advance"
+
 	SubscriptionFind    store.Point = "subscription.find"
 	SubscriptionGroups  store.Point = "subscription.groups"
 	SubscriptionLatest  store.Point = "subscription.latest"
@@ -161,6 +163,8 @@ var steps = []Step{
 	{Point: CollectDeliveries},
 	{EventKeep, true, "nothing"},
 	{EventDelete, true, "nothing"},
+
+	{ScheduleAdvance, true, "nothing"},
 
 	{Point: SubscriptionFind},
 	{Point: SubscriptionGroups},

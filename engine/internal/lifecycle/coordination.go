@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"fmt"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -10,8 +11,9 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// The collection of coordination has what engines share across groups: the collector's lease, and
-// where the new groups of a topic start. No event is lost or repeated without these documents.
+// The collection of coordination has what engines share across groups: the collector's lease,
+// where the new groups of a topic start, and how far each schedule is. No stored event is lost or
+// repeated without these documents.
 
 const collectorID = "collector"
 
@@ -88,4 +90,22 @@ func (c *Commands) FindStart(topic string, asOf bson.Timestamp) store.Command {
 	return store.Command{
 		Point: protocol.SubscriptionGroups, Kind: store.Find, Collection: c.Coordination, Filter: bson.D{startID(topic)}, After: asOf,
 	}
+}
+
+// AdvanceSchedule raises the date up to which a periodic job's ticks are published, and returns the
+// document. A new job is done up to now.
+func (c *Commands) AdvanceSchedule(topic, name, ticks string, published bson.DateTime) store.Command {
+	done := bson.D{is("$max", bson.A{ifNull("doneUntil", "$$NOW"), published})}
+	return store.Command{
+		Point: protocol.ScheduleAdvance, Kind: store.FindAndModify, Collection: c.Coordination, Upsert: true,
+		Filter:   bson.D{is("_id", fmt.Sprintf("schedule %q of %q, %s", name, topic, ticks))},
+		Pipeline: setStage(is("doneUntil", done), is("checkedAt", "$$NOW")),
+	}
+}
+
+// DecodeSchedule decodes the result of AdvanceSchedule.
+func DecodeSchedule(stored bson.D) (doneUntil, now bson.DateTime) {
+	doneUntil, _ = document.Get(stored, "doneUntil").(bson.DateTime)
+	now, _ = document.Get(stored, "checkedAt").(bson.DateTime)
+	return doneUntil, now
 }

@@ -101,7 +101,7 @@
 //	Unmark                stamp, marked   an event with a confirmed stamp
 //	UnmarkTimely          stamp, marked   the same
 //
-// Retention, and the start of new groups (collection.go, coordination.go):
+// Retention, the start of new groups, and schedules (collection.go, coordination.go):
 //
 //	KeepEvents            none                    nothing
 //	DeleteEvents          stamp, past its date    nothing
@@ -109,6 +109,7 @@
 //	RenewCollector        token                   a later expiry
 //	ReleaseCollector      token                   nothing
 //	ProposeStart          unique                  a start without a group: the next one takes it
+//	AdvanceSchedule       the later stays         nothing
 //
 // An operator's retry (operator.go) begins with a write of package operate, which reopens the
 // delivery. That package also has the writes of its other actions. Any replica completes the retry:

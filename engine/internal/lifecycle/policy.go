@@ -87,8 +87,8 @@ func (p Policy) MayGiveUp() bool { return p.InForce().MaxRetries != NoRetryLimit
 // HoldsHead reports whether the topic must not pass a failure, unless a handler asks for that.
 func (p Policy) HoldsHead() bool { return p.Ordered && !p.MayGiveUp() }
 
-// GiveUp returns the advice for a failure that the engine will not retry by itself. An ordered topic
-// would pass a failed delivery, so its head gets a retry that is never due in practice. Every
+// GiveUp returns the advice for a failure that the engine will not retry by itself. An ordered
+// topic would pass a failed delivery, so its head gets a retry that is never due in practice. Every
 // release and Pulse wait for that, and an operator retries or skips it like any other.
 func (p Policy) GiveUp() Advice {
 	if p.HoldsHead() {

@@ -96,9 +96,9 @@ func (c *Commands) Overdue(topic string, since bson.DateTime) store.Command {
 
 var onlyDelivery = bson.D{is("$project", Ascending("deliveryId"))}
 
-// HoldingUpKeys finds the attempts that run, are snoozed or are not due, and behind which a delivery
-// of their key has existed and been due since a date. It reads each attempt that was not due by the
-// other date, but none of the backlog that only waits for a worker.
+// HoldingUpKeys finds the attempts that run, are snoozed or are not due, and behind which a
+// delivery of their key has existed and been due since a date. It reads each attempt that was not
+// due by the other date, but none of the backlog that only waits for a worker.
 func (c *Commands) HoldingUpKeys(topic string, since, dueAfter bson.DateTime) store.Command {
 	waiting := append(c.PendingIn(topic), is("lockToken", absent), is("nextAttemptAt", bson.D{is("$gt", dueAfter)}))
 	isPostponed := is("$or", bson.A{bson.D{is("snoozes", present)}, bson.D{is("$expr", bson.D{is("$gt", bson.A{"$nextAttemptAt", "$$NOW"})})}})
@@ -116,7 +116,7 @@ func (c *Commands) HoldingUpKeys(topic string, since, dueAfter bson.DateTime) st
 }
 
 // LastingRetries finds the pending retries whose failures and backoff may have lasted for a time.
-// It leaves out a second attempt with a shorter backoff, and one that has only snoozed since a date.
+// It leaves out a second attempt with a shorter backoff, and a snoozed one from before a date.
 func (c *Commands) LastingRetries(topic string, since bson.DateTime, lasted time.Duration) store.Command {
 	backoff := bson.D{is("$subtract", bson.A{"$nextAttemptAt", "$createdAt"})}
 	hasLongBackoff := bson.D{is("$expr", bson.D{is("$gte", bson.A{backoff, lasted.Milliseconds()})})}

@@ -297,7 +297,7 @@ func unpackAny(wire []byte, message protoreflect.MessageDescriptor) (content []b
 
 var descriptors sync.Map // of reflect.Type to protoreflect.MessageDescriptor
 
-// descriptorOf is for a type that readsAsMessage accepts, and that has just been encoded or decoded.
+// descriptorOf is for a type that readsAsMessage accepts, and that was just encoded or decoded.
 func descriptorOf(t reflect.Type) protoreflect.MessageDescriptor {
 	return cached(&descriptors, t, func() protoreflect.MessageDescriptor {
 		return messageOf(reflect.New(t).Elem()).ProtoReflect().Descriptor()

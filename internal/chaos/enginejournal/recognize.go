@@ -72,6 +72,7 @@ var signatures = map[string][]signature{
 	"coordination": {
 		{protocol.CollectLease, "set:lockToken"},
 		{protocol.CollectRenew, "set:lockedUntil"},
+		{protocol.ScheduleAdvance, "set:doneUntil"},
 		{protocol.CollectRelease, "unset:lockToken"},
 		{protocol.SubscriptionGroups, "reads"},
 		{protocol.SubscriptionStart, "creates"},
