@@ -410,7 +410,7 @@ var deliveries = []Scenario{
 			"arrives: it is refused, since its lease is over by the database's clock.",
 		Workload: Workload{ClientTimeout: noTimeout, HistoryRetention: 2 * time.Second},
 		Faults: []faults.Fault{{
-			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate),
+			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate),
 			Position: faults.Before, Occurrence: 1, Span: 150 * time.Second,
 		}},
 		Expect: once,
@@ -425,7 +425,7 @@ var deliveries = []Scenario{
 		Workload: Workload{ClientTimeout: noTimeout, HistoryRetention: 2 * time.Second},
 		Faults: []faults.Fault{
 			{
-				Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.CursorSettle),
+				Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.CursorSettle),
 				Position: faults.Before, Occurrence: 1, Span: 70 * time.Second,
 			},
 			crash(string(protocol.CursorSettle), faults.Before),

@@ -4,14 +4,17 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/chaos/mongocmd"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim"
 )
 
 // recognizing notes what each step of the engine is recognized as.
@@ -25,6 +28,22 @@ func (s recognizing) Run(ctx context.Context, command store.Command) (store.Repl
 	return s.Store.Run(ctx, command)
 }
 
+// startSchedule sends the command of a periodic job, which no load has.
+func startSchedule(t *testing.T, as map[[2]store.Point]bool) {
+	w, err := sim.New(sim.Config{Limit: time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Add("worker", func(ctx context.Context, p *sim.Process) error {
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: recognizing{p.Store(), as}})
+		if err == nil {
+			_, err = engine.NewTopic[string]("ticks").Schedule(ctx, eng, engine.ScheduleOptions{Every: time.Hour}, time.Time.String)
+		}
+		return err
+	})
+	w.Run()
+}
+
 func TestEveryWriteOfTheEngineIsRecognizedWithoutItsComment(t *testing.T) {
 	as := map[[2]store.Point]bool{}
 	bug := scenarios.Bug{Decorate: func(_ string, inner store.Store) store.Store { return recognizing{inner, as} }}
@@ -33,6 +52,7 @@ func TestEveryWriteOfTheEngineIsRecognizedWithoutItsComment(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	startSchedule(t, as)
 	// These create no document, or are the same command as another step.
 	alike := map[store.Point]store.Point{
 		protocol.CreateCollection: "", protocol.CreateIndexes: "", protocol.SubscriptionInherit: protocol.DeliveryCreate,

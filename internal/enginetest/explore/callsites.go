@@ -57,7 +57,7 @@ func Loads() []Base {
 				Kind: faults.Crash, Point: string(protocol.CursorSettle), Position: faults.After, Span: 100 * time.Millisecond,
 			})},
 		{Name: "leftover, unordered", Workload: leftover,
-			Plan: planWith(faults.Fault{Kind: faults.Stall, Point: string(protocol.ReconcileAttempts), Span: 4 * time.Minute})},
+			Plan: planWith(faults.Fault{Kind: faults.Freeze, Point: string(protocol.ReconcileAttempts), Span: 4 * time.Minute})},
 	})
 }
 

@@ -29,7 +29,8 @@ var ofBatches = []Mutant{
 		Faults: []faults.Fault{
 			inject(faults.Stall, protocol.Publish, 1, 7*time.Second), inject(faults.Refuse, protocol.Publish, 1, time.Second),
 		},
-		Source: []Rewrite{{`err == nil && len(unkeyed) > 0`, `len(unkeyed) > 0`}, ignoreMissingEvents},
+		Source: []Rewrite{{`case err != nil:
+	case isQuick`, `case isQuick`}, ignoreMissingEvents},
 	},
 	{
 		Name: "batch-unfenced", What: "a batch of successes is written without its tokens", Caught: "I3",

@@ -48,7 +48,7 @@ var ofDailyUse = []Mutant{
 	},
 	{
 		Name: "snooze-too-short", What: "a snoozed attempt is due too early", Caught: "I6",
-		Workload: snoozing, Source: []Rewrite{{`Snooze(x.held(), advice.Delay,`, `Snooze(x.held(), advice.Delay/2,`}},
+		Workload: snoozing, Source: []Rewrite{{`Snooze(x.held(), delay,`, `Snooze(x.held(), delay/2,`}},
 	},
 	{
 		Name: "snooze-unfenced", What: "a late snooze takes the attempt from its next worker", Caught: "I6",

@@ -270,7 +270,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "old-options-told", What: "a replica with an older policy gets its own options, not those in force", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 2, Upgrade: true, LeaveAt: time.Second, PublishAt: time.Minute},
-		Source:   []Rewrite{{`s.options.adopt(s.topic.Policy.InForce())`, ``}},
+		Source:   []Rewrite{{`s.options.adopt(s.topic.RetryPolicy())`, ``}},
 	},
 	{
 		Name: "stored-and-failed",

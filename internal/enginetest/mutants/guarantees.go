@@ -90,7 +90,7 @@ var ofLateEvents = []Mutant{
 			Topics: []scenarios.TopicLoad{{Events: 4, Together: 2}},
 		},
 		Faults: append([]faults.Fault{hideFirstEvent(30 * time.Second)}, noNotices...),
-		Source: []Rewrite{{`err == nil && len(unkeyed) > 0 &&`, `err == nil && len(keys) == 0 &&`}}, Seeds: 20,
+		Source: []Rewrite{{`!isQuick && len(unkeyed) > 0`, `!isQuick && len(keys) == 0`}}, Seeds: 20,
 	},
 }
 

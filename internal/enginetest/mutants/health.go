@@ -20,7 +20,7 @@ var ofHealth = []Mutant{
 		Workload: watched(scenarios.TopicLoad{
 			Events: 18, Pause: 10 * time.Second, OrderingKeys: 9, Options: byKey, Do: scenarios.Work{FailFirst: 99, Only: 1},
 		}),
-		Source: []Rewrite{{`case l.Key.Ordered && keepsFailing:`, `case l.Key.Ordered && keepsFailing && t.isSilent():`}},
+		Source: []Rewrite{{`case failed.Number > l.RetriedAfter &&`, `case t.isSilent() && failed.Number > l.RetriedAfter &&`}},
 	},
 	{
 		Name: "delayed-work-pages", What: "Health fails for delayed events behind a delayed head", Caught: "I20",
