@@ -74,7 +74,7 @@ var ofDiscovery = []Mutant{
 		Workload: scenarios.Workload{
 			Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}},
 		},
-		Faults: []faults.Fault{jumpAhead, stall(protocol.DeliveryCreate, 5*time.Minute)},
+		Faults: []faults.Fault{jumpAhead, freeze(protocol.DeliveryCreate, 5*time.Minute)},
 		Source: []Rewrite{{`if s.Policy.Audits() && !d.Legacy {`, `deadline = 0; if s.Policy.Audits() && !d.Legacy {`}},
 	},
 	{

@@ -186,7 +186,7 @@ var ofEvents = []Mutant{
 				Position: faults.Before, Occurrence: 1, Span: 4 * time.Second,
 			},
 			{
-				Kind: faults.Stall, Process: "worker-1", Point: string(protocol.DiscoveryScan),
+				Kind: faults.Freeze, Process: "worker-1", Point: string(protocol.DiscoveryScan),
 				Position: faults.Unanswered, Occurrence: 1, Span: 30 * time.Second,
 			},
 		},

@@ -74,7 +74,7 @@ var leaderDies = []faults.Fault{{
 // leavesLeftover makes the second group create a leftover attempt, and keeps it from sweeping.
 var leavesLeftover = []faults.Fault{
 	{
-		Kind: faults.Stall, Process: "shipping-worker-1", Point: string(protocol.ReconcileAttempts),
+		Kind: faults.Freeze, Process: "shipping-worker-1", Point: string(protocol.ReconcileAttempts),
 		Position: faults.Before, Occurrence: 1, Span: 2 * time.Minute,
 	},
 	{

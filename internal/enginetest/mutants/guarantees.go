@@ -68,7 +68,7 @@ var ofGuarantees = []Mutant{
 		Workload: scenarios.Workload{Replicas: 2, ExpireUnfinished: true, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{
 			Options: unordered, Do: scenarios.Work{FailFirst: 1, Permanent: true},
 		}}},
-		Faults:  []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
+		Faults:  []faults.Fault{freeze(protocol.DeliveryCreate, 150*time.Second)},
 		Command: at(statements(unfenced), protocol.DeliveryCreate),
 	},
 }

@@ -27,7 +27,7 @@ var ofLeases = []Mutant{
 			}
 			return s
 		}), protocol.DeliveryCreate),
-		Workload: topics(scenarios.TopicLoad{}), Faults: []faults.Fault{stall(protocol.DeliveryCreate, 40*time.Second)},
+		Workload: topics(scenarios.TopicLoad{}), Faults: []faults.Fault{freeze(protocol.DeliveryCreate, 40*time.Second)},
 	}, "pulse_deliveries_group_event_unique"),
 	notUnique(Mutant{
 		Name: "retry-not-unique", What: "the unique index on delivery and attempt is missing when the retry is created",
@@ -153,7 +153,7 @@ var ofLeases = []Mutant{
 	{
 		Name: "cursor-without-token", What: "a discoverer whose lease has expired moves the cursor", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Events: 60, Pause: time.Second, Options: unordered}),
-		Faults:   []faults.Fault{stall(protocol.CursorAdvance, 40*time.Second)}, Seeds: 30,
+		Faults:   []faults.Fault{freeze(protocol.CursorAdvance, 40*time.Second)}, Seeds: 30,
 		Command: at(withoutFilter("discoveryLockToken"), protocol.CursorAdvance),
 	},
 	{
@@ -161,7 +161,7 @@ var ofLeases = []Mutant{
 		Workload: topics(scenarios.TopicLoad{Events: 3, Pause: 20 * time.Second, Options: unordered}),
 		Seeds:    20,
 		Faults: []faults.Fault{{
-			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.CursorSettle),
+			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.CursorSettle),
 			Position: faults.Before, Occurrence: 1, Span: 40 * time.Second,
 		}},
 		Source: []Rewrite{{
@@ -182,7 +182,7 @@ var ofLeases = []Mutant{
 	{
 		Name: "order-released-for-another", What: "an ordering lease is released without checking its token", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Pause: 35 * time.Second, Do: scenarios.Work{Time: 25 * time.Second}}),
-		Faults:   []faults.Fault{stall(protocol.OrderRelease, 40*time.Second)},
+		Faults:   []faults.Fault{freeze(protocol.OrderRelease, 40*time.Second)},
 		Command:  at(withoutFilter("orderedLockToken"), protocol.OrderRelease), Seeds: 20,
 	},
 	{
@@ -261,7 +261,7 @@ var ofLeases = []Mutant{
 		Workload: scenarios.Workload{
 			Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}},
 		},
-		Faults:  []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
+		Faults:  []faults.Fault{freeze(protocol.DeliveryCreate, 150*time.Second)},
 		Command: at(statements(unfenced), protocol.DeliveryCreate),
 	},
 	{
@@ -269,7 +269,7 @@ var ofLeases = []Mutant{
 		Workload: scenarios.Workload{
 			Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}},
 		},
-		Faults: []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
+		Faults: []faults.Fault{freeze(protocol.DeliveryCreate, 150*time.Second)},
 		Source: []Rewrite{{`FastPathDeadline(events[0].Sequence)`, `FastPathDeadline(events[0].Sequence) + 3_600_000`}},
 	},
 	{

@@ -129,7 +129,7 @@ var (
 
 // lateDeletion holds up the collector's deletion of an event for less than slowLease, so that no
 // other collector deletes the event meanwhile.
-var lateDeletion = stall(protocol.EventDelete, 90*time.Second)
+var lateDeletion = freeze(protocol.EventDelete, 90*time.Second)
 
 const slowLease = 3 * time.Minute
 
