@@ -23,7 +23,7 @@ func Every(interval time.Duration) Ticks {
 }
 
 // parser reads the five fields of Vixie cron, with its rule for the two kinds of days.
-var parser = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor |
+var parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor |
 	cron.DowOrDom | cron.StepWildcard | cron.DomL)
 
 // Cron returns the ticks of a cron expression. The location is nil for UTC.
