@@ -64,7 +64,7 @@ func (d dialect) checkFit(t reflect.Type, stored bson.RawValue, format Format) e
 		return errors.New("the type has none of the fields that were published; keep the stored name of a renamed field " +
 			"in its bson tag, or subscribe with struct{} to ignore the data")
 	}
-	return nil
+	return d.checkValues(data)
 }
 
 // readsAny reports whether the type takes any value of the node. A field that the publisher has
@@ -93,7 +93,8 @@ func (d dialect) readsAny(n node, format Format) bool {
 	if isMessage(n.goType) && d.JSONTags { // the json tags of a message omit every empty field
 		return true
 	}
-	return len(names) == 0 || slices.ContainsFunc(names, func(name string) bool {
+	asksForNothing := len(names) == 0 && !d.fieldsOf(n.goType).hasPrivate
+	return asksForNothing || slices.ContainsFunc(names, func(name string) bool {
 		path := n.path() + "." + escapeKey(name)
 		return slices.ContainsFunc(format.Omitted, func(pattern string) bool { return covers(pattern, path) })
 	})

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
@@ -47,6 +49,7 @@ func TestDataOfWhichATypeReadsNothingIsRefused(t *testing.T) {
 		"in a list":       fitOf[[]renamed](t, plain, []before{sent}),
 		"in an envelope":  fitOf[envelope[renamed]](t, plain, envelope[before]{sent}),
 		"from a map":      fitOf[renamed](t, plain, map[string]time.Time{"at": time.Unix(1, 0)}),
+		"private fields":  fitOf[struct{ before }](t, plain, sent),
 		"beside omitted":  fitOf[renamed](t, plain, sparse{Note: "n"}),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "none of the fields") {
@@ -56,11 +59,49 @@ func TestDataOfWhichATypeReadsNothingIsRefused(t *testing.T) {
 	for name, err := range map[string]error{
 		"the stored name in a tag": fitOf[tagged](t, plain, sent),
 		"no fields":                fitOf[struct{}](t, plain, sent),
+		"no fields, of a text":     fitOf[struct{}](t, plain, "text"),
 		"an inline struct":         fitOf[inlined](t, plain, sent),
 		"an inline map":            fitOf[open](t, plain, sent),
 		"nothing to lose":          fitOf[renamed](t, plain, before{}),
 		"an empty common field":    fitOf[before](t, plain, struct{ Cents, Fee int }{0, 5}),
 		"an omitted common field":  fitOf[[]envelope[before]](t, plain, []envelope[sparse]{{sparse{Note: "n"}}}),
+	} {
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestAConversionThatChangesAValueIsRefused(t *testing.T) {
+	type in[T any] struct{ Values []T }
+	type fromJSON struct {
+		OrderID string `json:"order_id"`
+		Cents   int
+	}
+	plain, now := store.Codec{}, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	snakeCase := map[string]any{"order_id": "a", "cents": 5}
+	for want, err := range map[string]error{
+		"data.values.1 is an integer that a float64 would round": fitOf[in[float64]](t, plain, in[int64]{[]int64{1, 1<<53 + 1}}),
+		"no bool":                 fitOf[map[string]*bool](t, plain, map[string]int{"state": 2}),
+		"in the year 1970":        fitOf[in[*time.Time]](t, plain, in[int64]{[]int64{now.Unix()}}),
+		"in the year 57974":       fitOf[time.Time](t, plain, now.UnixMicro()),
+		"has 2 elements":          fitOf[[16]byte](t, plain, []byte{1, 2}),
+		"a [3]int would pad":      fitOf[[3]int](t, plain, []int{1, 2}),
+		"no ObjectID":             fitOf[bson.ObjectID](t, plain, "customer-123"),
+		`the tag bson:"order_id"`: fitOf[fromJSON](t, plain, snakeCase),
+	} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	for name, err := range map[string]error{
+		"an exact float":          fitOf[float64](t, plain, int64(1<<60)),
+		"one as true":             fitOf[bool](t, plain, 1),
+		"milliseconds":            fitOf[time.Time](t, plain, now.UnixMilli()),
+		"an absent list":          fitOf[[3]int](t, plain, []int{}),
+		"an ID in hexadecimal":    fitOf[bson.ObjectID](t, plain, bson.ObjectID{1}.Hex()),
+		"a client with json tags": fitOf[fromJSON](t, store.Codec{JSONTags: true}, snakeCase),
+		"both spellings":          fitOf[fromJSON](t, plain, map[string]any{"order_id": "a", "orderid": "a"}),
 	} {
 		if err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -130,9 +130,10 @@ func (d dialect) encodeWhole(value reflect.Value) (bson.RawValue, error) {
 }
 
 // Decode converts the stored data of an event to a T. Null and absent data are the zero value.
-// It fails if the T would get another value than was meant, or nothing of the data.
+// It fails if the T would get another value than was meant, or nothing of the data. A struct{}
+// ignores any data.
 func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
-	if stored == nil {
+	if _, ignores := any(data).(struct{}); ignores || stored == nil {
 		return data, nil
 	}
 	document, err := bson.Marshal(bson.D{{Key: "data", Value: stored}})

@@ -101,7 +101,9 @@ func (p publishedTypes) sharesField(n node) bool {
 	_, wire := n.stored.Binary()
 	own, definition := descriptorOf(n.goType).Fields(), p.definition(p.at(n))
 	for i := range own.Len() {
-		if typeIn(definition, own.Get(i).Number()) != "" {
+		sent := typeIn(definition, own.Get(i).Number())
+		empty := wireValue{wireType: wireTypeOf(sent, own.Get(i))}
+		if sent != "" && empty.misreadBy(own.Get(i), sent) == "" {
 			return true
 		}
 	}
@@ -113,6 +115,25 @@ func (p publishedTypes) sharesField(n node) bool {
 	return definition == "" || own.Len() == 0
 }
 
+// wireTypeOf returns the wire type of a value that was sent as a type, and is read by a field.
+func wireTypeOf(sent string, field protoreflect.FieldDescriptor) protowire.Type {
+	if kind, isNumber := numberKinds[sent]; isNumber {
+		return kind.wireType
+	}
+	if field.Kind() == protoreflect.GroupKind {
+		return protowire.StartGroupType
+	}
+	return protowire.BytesType
+}
+
+// meansOther reports whether two messages are known to differ in meaning, however alike their
+// fields are. Other names prove nothing, since a message may be renamed.
+func meansOther(sent, own string) bool {
+	const duration, timestamp = "google.protobuf.Duration", "google.protobuf.Timestamp"
+	isWrapped := (sent == anyName) != (own == anyName)
+	return isWrapped || (sent == duration && own == timestamp) || (sent == timestamp && own == duration)
+}
+
 // check returns an error if the node's message does not read a value as it was meant.
 func (p publishedTypes) check(n node) error {
 	_, wire := n.stored.Binary()
@@ -120,6 +141,10 @@ func (p publishedTypes) check(n node) error {
 }
 
 func (p publishedTypes) checkWire(wire []byte, sentAs string, message protoreflect.MessageDescriptor) error {
+	// The publisher's type is unknown for the events of earlier releases, and for a bytes field.
+	if p.definition(sentAs) != "" && message.Fields().Len() > 0 && meansOther(sentAs, string(message.FullName())) {
+		return fmt.Errorf("the protobuf message is a %s, and no %s", sentAs, message.FullName())
+	}
 	if content, packed := unpackAny(wire, message); packed != nil {
 		return p.checkWire(content, string(packed.Descriptor().FullName()), packed.Descriptor())
 	}

@@ -101,6 +101,9 @@ type fields struct {
 	names  []string // in the order of their declaration
 	types  map[string]reflect.Type
 	others reflect.Type // of the values of an inline map, or nil
+	// byJSONName has the Go names of the fields that have a json tag and no stored name.
+	byJSONName map[string]string
+	hasPrivate bool
 }
 
 func (f *fields) typeOf(key string) reflect.Type {
@@ -117,7 +120,7 @@ var structFields sync.Map // of typeKey to *fields
 
 func (d dialect) fieldsOf(t reflect.Type) *fields {
 	return cached(&structFields, typeKey{t, d.JSONTags}, func() *fields {
-		f := &fields{types: map[string]reflect.Type{}}
+		f := &fields{types: map[string]reflect.Type{}, byJSONName: map[string]string{}}
 		f.add(t, d.JSONTags)
 		return f
 	})
@@ -131,7 +134,9 @@ func (f *fields) add(t reflect.Type, jsonTags bool) {
 		options := strings.Split(tag, ",")
 		name := cmp.Or(options[0], strings.ToLower(field.Name))
 		switch isInline := slices.Contains(options, "inline"); {
-		case !field.IsExported() || tag == "-":
+		case tag == "-":
+		case !field.IsExported():
+			f.hasPrivate = true
 		case isInline && field.Type.Kind() == reflect.Map:
 			f.others = field.Type.Elem()
 		case isInline && field.Type.Kind() == reflect.Pointer:
@@ -141,6 +146,9 @@ func (f *fields) add(t reflect.Type, jsonTags bool) {
 		case f.types[name] == nil:
 			f.names = append(f.names, name)
 			f.types[name] = field.Type
+			if jsonName, _, _ := strings.Cut(field.Tag.Get("json"), ","); options[0] == "" && jsonName != "" {
+				f.byJSONName[jsonName] = field.Name
+			}
 		}
 	}
 	for _, inner := range inline {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/payload"
@@ -75,6 +76,10 @@ func TestAValueThatWouldChangeItsMeaningIsRefused(t *testing.T) {
 		"a message as a string":         {errorOf(reread[string](t, wrapperspb.String("ada"))), text},
 		"a nested message as a string":  {errorOf(reread[envelope[*string]](t, refund)), text},
 		"no field in common":            {errorOf(reread[*olderNanos](t, wrapperspb.Int64(5))), "none of the fields"},
+		"only a number in common":       {errorOf(reread[*wrapperspb.Int64Value](t, &descriptorpb.EnumValueDescriptorProto{Number: new(int32(3))})), "none of the fields"},
+		"a duration as a time":          {errorOf(reread[*timestamppb.Timestamp](t, &durationpb.Duration{Seconds: 5})), "and no google.protobuf.Timestamp"},
+		"an Any as its content":         {errorOf(reread[*wrapperspb.StringValue](t, &anypb.Any{TypeUrl: "a/b"})), "is a google.protobuf.Any"},
+		"a message as an Any":           {errorOf(reread[*anypb.Any](t, wrapperspb.String("ada"))), "and no google.protobuf.Any"},
 		"an older message, renamed":     {errorOf(reread[*olderZigZag](t, &olderDuration{Seconds: 5})), "no exported field for seconds"},
 	} {
 		if c.err == nil || !strings.Contains(c.err.Error(), c.want) {
