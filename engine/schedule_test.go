@@ -84,6 +84,19 @@ func TestOnlyTheLatestMissedTickIsPublishedAndOnlyOnce(t *testing.T) {
 	})
 }
 
+func TestAScheduleThatIsChangedBackCatchesUpNothing(t *testing.T) {
+	simulateFor(t, 5*time.Hour, func(s *fixture) {
+		_, seen := s.join(quietly("billing"), unset)
+		for _, cron := range []string{"10 * * * *", "20 * * * *", "10 * * * *", "20 * * * *"} {
+			eng := s.engine(quietly("billing"))
+			s.schedule(eng, engine.ScheduleOptions{Cron: cron})
+			s.wait(time.Hour)
+			s.want("Close", eng.Close(s.ctx), nil)
+		}
+		s.want("calls", seen.list(), "00:10/1 01:20/1 02:10/1 03:20/1")
+	})
+}
+
 func TestOneFaultNeitherLosesNorRepeatsATick(t *testing.T) {
 	for _, step := range []string{string(protocol.Publish), string(protocol.ScheduleAdvance)} {
 		for _, fault := range []string{"lose-request position=before", "lose-reply position=unanswered", "refuse-commands position=before span=1s"} {

@@ -92,20 +92,40 @@ func (c *Commands) FindStart(topic string, asOf bson.Timestamp) store.Command {
 	}
 }
 
+// StartSchedule stores a periodic job, and returns its document. Ticks other than those with which
+// the job last started begin now, also if it has had them before.
+func (c *Commands) StartSchedule(topic, name, ticks string) store.Command {
+	isSame := bson.D{is("$eq", bson.A{"$ticks", ticks})}
+	begunAt := bson.D{is("$cond", bson.A{isSame, "$begunAt", "$$NOW"})}
+	return c.setSchedule(topic, name, is("doneUntil", ifNull("doneUntil", "$$NOW")), is("ticks", ticks), is("begunAt", begunAt))
+}
+
 // AdvanceSchedule raises the date up to which a periodic job's ticks are published, and returns the
-// document. A new job is done up to now.
+// document. A job whose document is gone is done up to now.
 func (c *Commands) AdvanceSchedule(topic, name, ticks string, published bson.DateTime) store.Command {
 	done := bson.D{is("$max", bson.A{ifNull("doneUntil", "$$NOW"), published})}
+	return c.setSchedule(topic, name, is("doneUntil", done), is("ticks", ifNull("ticks", ticks)))
+}
+
+func (c *Commands) setSchedule(topic, name string, fields ...bson.E) store.Command {
 	return store.Command{
 		Point: protocol.ScheduleAdvance, Kind: store.FindAndModify, Collection: c.Coordination, Upsert: true,
-		Filter:   bson.D{is("_id", fmt.Sprintf("schedule %q of %q, %s", name, topic, ticks))},
-		Pipeline: setStage(is("doneUntil", done), is("checkedAt", "$$NOW")),
+		Filter:   bson.D{is("_id", fmt.Sprintf("schedule %q of %q", name, topic))},
+		Pipeline: setStage(append(fields, is("checkedAt", "$$NOW"))...),
 	}
 }
 
-// DecodeSchedule decodes the result of AdvanceSchedule.
-func DecodeSchedule(stored bson.D) (doneUntil, now bson.DateTime) {
-	doneUntil, _ = document.Get(stored, "doneUntil").(bson.DateTime)
-	now, _ = document.Get(stored, "checkedAt").(bson.DateTime)
-	return doneUntil, now
+// Schedule is the stored progress of a periodic job.
+type Schedule struct {
+	BegunAt   bson.DateTime // when its ticks last changed
+	DoneUntil bson.DateTime
+	Now       bson.DateTime
+}
+
+// DecodeSchedule decodes the result of StartSchedule or AdvanceSchedule.
+func DecodeSchedule(stored bson.D) (s Schedule) {
+	s.BegunAt, _ = document.Get(stored, "begunAt").(bson.DateTime)
+	s.DoneUntil, _ = document.Get(stored, "doneUntil").(bson.DateTime)
+	s.Now, _ = document.Get(stored, "checkedAt").(bson.DateTime)
+	return s
 }

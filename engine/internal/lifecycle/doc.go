@@ -109,6 +109,7 @@
 //	RenewCollector        token                   a later expiry
 //	ReleaseCollector      token                   nothing
 //	ProposeStart          unique                  a start without a group: the next one takes it
+//	StartSchedule         the last ticks stay     nothing
 //	AdvanceSchedule       the later stays         nothing
 //
 // An operator's retry (operator.go) begins with a write of package operate, which reopens the

@@ -28,15 +28,21 @@ type Job struct {
 	Ticks       Ticks
 	// Publish stores the event of a tick under the key. It is called without the turn.
 	Publish func(ctx context.Context, tick time.Time, key string) error
+
+	// begunAt is when the job got these ticks. It is read once, since in a rolling deploy a replica
+	// with other ticks replaces the stored date.
+	begunAt bson.DateTime
 }
 
 // Start stores the job unless it is known, and runs it until stop is called or the process closes.
 func (j *Job) Start(ctx context.Context) (stop func(), err error) {
 	j.BeginTask() // nothing of this engine writes after Close has returned
 	defer j.EndTask()
-	if _, _, err := j.advance(ctx, time.Time{}); err != nil {
+	reply, err := j.Run(ctx, j.Commands.StartSchedule(j.Topic, j.Name, j.Ticks.Text))
+	if err != nil {
 		return nil, err
 	}
+	j.begunAt = lifecycle.DecodeSchedule(reply.Document).BegunAt
 	running, stop := context.WithCancel(j.UntilClosing)
 	j.Go("periodic "+j.Topic, func() {
 		for running.Err() == nil {
@@ -84,6 +90,6 @@ func (j *Job) publishDue(ctx context.Context) (wait time.Duration, err error) {
 // done, and the database's clock.
 func (j *Job) advance(ctx context.Context, tick time.Time) (done, now time.Time, err error) {
 	reply, err := j.Run(ctx, j.Commands.AdvanceSchedule(j.Topic, j.Name, j.Ticks.Text, bson.NewDateTimeFromTime(tick)))
-	doneAt, checkedAt := lifecycle.DecodeSchedule(reply.Document)
-	return doneAt.Time(), checkedAt.Time(), err
+	stored := lifecycle.DecodeSchedule(reply.Document)
+	return max(stored.DoneUntil, j.begunAt).Time(), stored.Now.Time(), err
 }
