@@ -67,7 +67,7 @@ func (a *app) onDeliveries(action deliveryAction) *cobra.Command {
 				}
 				return a.onAll(ctx, c, action, filter, request, yes)
 			}
-			ref.Group, ref.EventID = selected.Group, args[0]
+			ref.Group, ref.EventID = selected.Group, opsformat.EventID(args[0])
 			result, err := action.one(c, ctx, ref, request)
 			return a.report(action.kind, request, result, err)
 		}),
@@ -128,15 +128,10 @@ func (a *app) skip() *cobra.Command {
 	var ref operate.Ref
 	var request operate.Request
 	command := &cobra.Command{
-		Use: "skip EVENT", Short: "Cancel a delivery that waits", Args: oneEvent,
+		Use: "skip EVENT", Short: "Cancel a delivery that waits, or whose running attempt fails", Args: oneEvent,
 		RunE: a.connected(func(ctx context.Context, c *operate.Client, args []string) error {
-			ref.EventID = args[0]
-			// A confirmed skip waits for the gap between two attempts.
-			plan, err := c.Skip(ctx, ref, operate.Request{DryRun: true})
-			if err != nil {
-				return err
-			}
-			request.Revision = plan.Revision
+			ref.EventID = opsformat.EventID(args[0])
+			request.IfItFails = true
 			result, err := c.Skip(ctx, ref, request)
 			return a.report("skip", request, result, err)
 		}),

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/internal/opsformat"
 )
 
 func (a *app) status() *cobra.Command {
@@ -58,7 +59,7 @@ func (a *app) show() *cobra.Command {
 	command := &cobra.Command{
 		Use: "show EVENT", Short: "Show a delivery with its event and attempts", Args: oneEvent,
 		RunE: a.connected(func(ctx context.Context, c *operate.Client, args []string) error {
-			ref.EventID = args[0]
+			ref.EventID = opsformat.EventID(args[0])
 			detail, err := c.Show(ctx, ref)
 			if errors.Is(err, operate.ErrNotFound) {
 				// The exit status still says that there is no delivery.

@@ -183,6 +183,11 @@ func printDetail(w io.Writer, d delivery) {
 	} else if d.Head != "" {
 		row(w, "Waits for", d.Head)
 	}
+	for _, a := range d.Attempts {
+		if note := opsformat.SkipRequest(a); note != "" {
+			row(w, "Note", note)
+		}
+	}
 	for _, action := range d.Actions {
 		row(w, "Action", action.Kind+" "+describeAction(action))
 	}

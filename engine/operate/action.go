@@ -21,6 +21,10 @@ type Request struct {
 	// call with this request. A skip is not refused for further attempts of its delivery. RetryAll,
 	// DismissAll and Remove take no revision.
 	Revision string
+	// IfItFails lets Skip accept a delivery whose handler is running, unless that is at most once.
+	// The skip then takes effect if that attempt fails or snoozes, and has none if it succeeds.
+	// [Result.IfItFails] says that this is the case.
+	IfItFails bool
 }
 
 const maxText = 500 // characters of By and Reason
@@ -57,6 +61,8 @@ type Result struct {
 	// Refused lists what RetryAll left out. The other actions return ErrRefused.
 	Refused  []Refusal `json:"refused,omitempty"`
 	Warnings []string  `json:"warnings,omitempty"`
+	// IfItFails is set if a skip waits for the running attempt: see [Request.IfItFails].
+	IfItFails bool `json:"ifItFails,omitempty"`
 	// OnlyCopies is set if Remove found no subscription, only the copies of an interrupted
 	// takeover.
 	OnlyCopies bool `json:"onlyCopies,omitempty"`

@@ -52,8 +52,10 @@ type Failure struct {
 // Delivery is one group's work on one event.
 type Delivery struct {
 	Scope
-	EventID     string    `json:"eventId"`
-	OrderingKey string    `json:"orderingKey,omitempty"` // if the group orders by key
+	EventID     string `json:"eventId"`
+	OrderingKey string `json:"orderingKey,omitempty"` // if the group orders by key
+	// ByKey is set if the group orders by key. A failed delivery then holds its OrderingKey.
+	ByKey       bool      `json:"byKey,omitempty"`
 	State       State     `json:"state"`
 	Attempt     int       `json:"attempt"` // the number of its latest attempt
 	PublishedAt time.Time `json:"publishedAt"`
@@ -72,6 +74,8 @@ type Attempt struct {
 	StartedAt time.Time `json:"startedAt,omitzero" bson:"startedAt"`
 	EndedAt   time.Time `json:"endedAt,omitzero" bson:"endedAt"`
 	Error     *Failure  `json:"error,omitempty" bson:"error"`
+	// SkipRequest is a skip that has come while the attempt ran: see [Request.IfItFails].
+	SkipRequest *Action `json:"skipRequest,omitempty" bson:"skipRequest"`
 }
 
 type storedAttempt struct {
@@ -98,6 +102,8 @@ func (a storedAttempt) state(now time.Time) State {
 	}
 	return Queued
 }
+
+func (a storedAttempt) isClaimed() bool { return a.Status == statusPending && a.Token != "" }
 
 // unclaimed is the fence of an operator's write to an attempt. It races with a claim for the same
 // document, so only one succeeds.
@@ -185,7 +191,8 @@ func (d storedDelivery) last() storedAttempt {
 func (d storedDelivery) summary() Delivery {
 	last := d.last()
 	s := Delivery{
-		Scope: d.Scope, EventID: d.EventID, OrderingKey: d.key().Name, State: outcome(d.Status, d.Error), Error: d.Error,
+		Scope: d.Scope, EventID: d.EventID, OrderingKey: d.key().Name, ByKey: d.key().Ordered,
+		State: outcome(d.Status, d.Error), Error: d.Error,
 		Attempt: max(last.Number, d.FinalAttempt), PublishedAt: d.PublishedAt, EndedAt: d.EndedAt,
 	}
 	if s.State == Dismissed {

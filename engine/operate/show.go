@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -37,8 +38,6 @@ type Event struct {
 type Detail struct {
 	Delivery
 	Paused bool `json:"paused"`
-	// ByKey is set if the group orders by key. A failed delivery then holds its OrderingKey.
-	ByKey bool `json:"byKey,omitempty"`
 	// ReplacedBy is the group that has replaced this one, or is taking over.
 	ReplacedBy string `json:"replacedBy,omitempty"`
 	// Head is the event that its topic handles next, if that is ordered and the delivery is
@@ -58,7 +57,6 @@ func (c *Client) Show(ctx context.Context, ref Ref) (Detail, error) {
 		return Detail{}, err
 	}
 	detail := Detail{Delivery: d.summary(), Paused: s.Paused, ReplacedBy: s.Successor.Group, Attempts: []Attempt{}}
-	detail.ByKey = s.byKey()
 	for _, attempt := range slices.Backward(d.Attempts) {
 		attempt.State = attempt.state(d.Now)
 		detail.Attempts = append(detail.Attempts, attempt.Attempt)
@@ -91,10 +89,20 @@ func (c *Client) Find(ctx context.Context, eventID string) ([]Delivery, error) {
 func (c *Client) Event(ctx context.Context, eventID string) (*Event, error) {
 	event, err := c.event(ctx, eventID)
 	if err == nil && event == nil {
-		err = fmt.Errorf("%w: no event %q; it may be past its retention", ErrNotFound, eventID)
+		err = fmt.Errorf("%w: no event %q; %s", ErrNotFound, eventID, whyMissing(eventID, "it may be past its retention"))
 	}
 	return event, err
 }
+
+// whyMissing returns the likely reason why nothing has an ID, unless the ID itself is the reason.
+func whyMissing(eventID, likely string) string {
+	if !storedID.MatchString(eventID) {
+		return "the engine's IDs are UUIDs of 36 characters in lowercase"
+	}
+	return likely
+}
+
+var storedID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 func (c *Client) find(ctx context.Context, ref Ref, attempts int32) ([]storedDelivery, []subscription, error) {
 	switch {
@@ -111,8 +119,8 @@ func (c *Client) find(ctx context.Context, ref Ref, attempts int32) ([]storedDel
 	query := c.joinAttempts(bson.D{groups, is("eventId", ref.EventID)}, attempts)
 	found, err := read[storedDelivery](ctx, c, query)
 	if err == nil && len(found) == 0 {
-		err = fmt.Errorf("%w: no delivery of event %q; it may be undiscovered, or past its retention",
-			ErrNotFound, ref.EventID)
+		err = fmt.Errorf("%w: no delivery of event %q; %s",
+			ErrNotFound, ref.EventID, whyMissing(ref.EventID, "it may be undiscovered, or past its retention"))
 	}
 	slices.SortFunc(found, func(a, b storedDelivery) int { return a.compare(b.Scope) })
 	return found, all, err

@@ -20,20 +20,17 @@ import (
 // For an event that was just published, it waits up to two poll intervals until a replica has
 // discovered it.
 //
-// It refuses while a worker holds the attempt: the handler could overlap with the next one. A dry
-// run, and a request with its revision, first wait for the gap between two attempts of an event
-// that keeps failing: for five seconds, and until two more attempts have begun.
+// It refuses while a worker holds the attempt, since the handler could overlap with the next one,
+// unless the request has [Request.IfItFails].
 func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (Result, error) {
 	if err := c.checkAction(ctx, request); err != nil {
 		return Result{}, err
 	}
-	isConfirmed := request.DryRun || request.Revision != ""
 	attempts := int32(1)
-	if isConfirmed {
+	if request.DryRun || request.Revision != "" {
 		attempts = detailAttempts // the revision covers their actions
 	}
-	var first storedDelivery
-	for {
+	for races := 0; ; {
 		d, s, err := c.resolveOnceDiscovered(ctx, ref, attempts)
 		if err != nil {
 			return Result{}, err
@@ -41,14 +38,12 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (Result, er
 		if err := request.checkDelivery(d, d.skipRevision()); err != nil {
 			return Result{}, err
 		}
-		if first.Now.IsZero() {
-			first = d
-		}
 		r, err := c.fencedAt(d, request).skip(ctx, s, d, ref, request)
-		mayWait := isConfirmed && ref.Attempt == 0 && !d.hasOutlastedSkip(first)
 		switch {
 		case store.IsDuplicateKey(err): // it has just become the head of its key
-		case mayWait && errors.Is(err, ErrRefused) && d.isRetriedSoon(s):
+		case request.IfItFails && errors.Is(err, errAttemptChanged) && races < maxSkipRaces:
+			races++
+		case request.IfItFails && errors.Is(err, ErrRefused) && d.isFollowedUpSoon(s):
 			c.host.Enter(func() { err = c.host.Sleep(ctx, skipPause) })
 			if err != nil {
 				return Result{}, err
@@ -59,34 +54,23 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (Result, er
 	}
 }
 
-// A confirmed skip looks for a gap between two attempts for skipPatience, once in each skipPause.
-// It gives a replica up to followPatience to create the next attempt.
+// errAttemptChanged is the refusal of a skip that has lost its race with a worker.
+var errAttemptChanged = refused("a worker has claimed or ended the attempt first; skip again")
+
 const (
-	skipPatience   = 5 * time.Second
-	skipPause      = 10 * time.Millisecond
+	// maxSkipRaces is how often a skip is repeated after errAttemptChanged.
+	maxSkipRaces = 100
+	// A skip waits up to followPatience until a replica has followed up a failure, and looks once
+	// in each skipPause.
 	followPatience = 15 * time.Second
+	skipPause      = 10 * time.Millisecond
 )
 
-// hasOutlastedSkip reports whether a skip has looked for a gap long enough since it first read the
-// delivery. Time alone does not do: a stall can use it up before any gap has come.
-func (d storedDelivery) hasOutlastedSkip(first storedDelivery) bool {
-	const gaps = 2
-	waited := d.Now.Sub(first.Now).Abs()
-	hasMissedGaps := d.last().Number >= first.last().Number+gaps && d.halfDone() == ""
-	return waited >= 2*followPatience || (waited >= skipPatience && hasMissedGaps)
-}
-
-// isRetriedSoon reports whether the delivery has failed before, and its attempt waits, has begun
-// just now, or has ended within the three polls in which a replica follows it up. So a handler that
-// hangs, and a replica that is gone, cause no wait.
-func (d storedDelivery) isRetriedSoon(s subscription) bool {
-	now, last := d.summary(), d.last()
-	patience := skipPatience
-	if last.Status == statusError {
-		patience = min(max(patience, 3*s.pollInterval()), followPatience)
-	}
-	isRecent := d.Now.Sub(cmp.Or(last.EndedAt, last.StartedAt)) < patience
-	return d.Status == statusPending && now.Error != nil && (now.State == Retrying || isRecent)
+// isFollowedUpSoon reports whether the delivery's attempt has failed within the three polls in
+// which a replica creates the next one. So a replica that is gone causes no long wait.
+func (d storedDelivery) isFollowedUpSoon(s subscription) bool {
+	last, patience := d.last(), min(max(3*s.pollInterval(), time.Second), followPatience)
+	return d.Status == statusPending && last.Status == statusError && d.Now.Sub(last.EndedAt).Abs() < patience
 }
 
 func (s subscription) pollInterval() time.Duration {
@@ -98,8 +82,13 @@ func (c *Client) skip(ctx context.Context, s subscription, d storedDelivery, ref
 	if d.skipped() {
 		return Result{Unchanged: 1}, nil
 	}
-	if err := d.checkSkip(ref); err != nil {
-		return r, err
+	r.IfItFails = request.IfItFails && d.last().isClaimed() && !s.atMostOnce()
+	if err := d.checkSkip(ref, r.IfItFails); err != nil {
+		return Result{}, err
+	}
+	if r.IfItFails && d.last().SkipRequest != nil {
+		r.Unchanged = 1
+		return r, nil
 	}
 	r.warnOfSuccessor(s)
 	if s.atMostOnce() {
@@ -111,6 +100,9 @@ func (c *Client) skip(ctx context.Context, s subscription, d storedDelivery, ref
 	if request.DryRun {
 		r.Changed = 1
 		return r, nil
+	}
+	if r.IfItFails {
+		return c.requestSkip(ctx, d, request, r)
 	}
 	reply, err := c.write(ctx, c.skipAttempt(d, request))
 	if err != nil {
@@ -126,9 +118,27 @@ func (c *Client) skip(ctx context.Context, s subscription, d storedDelivery, ref
 		return r, err
 	}
 	if !d.skipped() {
-		return r, refused("a worker claimed the attempt first; pause the topic, then skip")
+		return r, errAttemptChanged
 	}
 	return Result{Unchanged: 1}, nil
+}
+
+// requestSkip stores the skip in the attempt that a worker holds. Whoever records the failure of
+// that attempt completes the skip, so the operator need not wait for it.
+func (c *Client) requestSkip(ctx context.Context, d storedDelivery, request Request, r Result) (Result, error) {
+	reply, err := c.write(ctx, store.Command{
+		Point: protocol.SkipAttempt, Kind: store.FindAndModify, Collection: c.history,
+		Filter: bson.D{
+			is("_id", d.last().ID), is("status", statusPending), is("lockToken", d.last().Token),
+			is(lifecycle.SkipRequest, doc("$exists", false)),
+		},
+		Pipeline: []bson.D{doc("$set", doc(lifecycle.SkipRequest, lifecycle.Action("skip", request.By, request.Reason)))},
+	})
+	if reply.Document == nil {
+		return Result{}, cmp.Or(err, errAttemptChanged)
+	}
+	r.Changed = 1
+	return r, err
 }
 
 // resolveOnceDiscovered is resolve, but waits for a delivery or a first attempt that is about to be
@@ -180,12 +190,13 @@ func (d storedDelivery) skipped() bool {
 	return d.last().state(d.Now) == Skipped && d.last().Number > d.RetriedAfter
 }
 
-func (d storedDelivery) checkSkip(ref Ref) error {
+func (d storedDelivery) checkSkip(ref Ref, ifItFails bool) error {
 	switch now := d.summary(); {
 	case d.Status != statusPending:
 		return refused("the delivery has already %s", now.State)
 	case ref.Attempt > 0 && ref.Attempt != now.Attempt:
 		return refused("the latest attempt is %d, not %d", now.Attempt, ref.Attempt)
+	case ifItFails:
 	case now.State == Running:
 		return refused("attempt %d is running; pause the topic, and skip when it has ended", now.Attempt)
 	case d.halfDone() != "":
@@ -198,10 +209,7 @@ func (d storedDelivery) checkSkip(ref Ref) error {
 // waits in its key gets its attempt already ended, so the unique index decides a race with a
 // replica.
 func (c *Client) skipAttempt(d storedDelivery, request Request) store.Command {
-	failure := bson.D{
-		is("code", CodeSkipped), is("name", "Skipped"), is("permanent", true),
-		is("message", "skipped by "+request.By+": "+request.Reason),
-	}
+	failure := lifecycle.SkipFailure(request.By, request.Reason)
 	skip := store.Command{
 		Point: protocol.SkipAttempt, Kind: store.FindAndModify, Collection: c.history,
 		Filter: d.last().unclaimed(),

@@ -100,6 +100,12 @@ func Outcome(kind string, r operate.Result, dryRun bool) string {
 	switch {
 	case r.Changed+r.Unchanged == 0:
 		return "Nothing to " + kind + "."
+	case r.IfItFails && r.Changed == 0:
+		return "Nothing to do: it is already skipped if its running attempt fails."
+	case r.IfItFails && dryRun:
+		return "This would skip 1 delivery, if its running attempt fails."
+	case r.IfItFails:
+		return "The handler is running. The delivery is skipped if that attempt fails or snoozes."
 	case r.Changed == 0 && kind == "resume":
 		return "Nothing to do: the topic is not paused."
 	case r.Changed == 0:
@@ -119,6 +125,30 @@ func Outcome(kind string, r operate.Result, dryRun bool) string {
 	}
 	return verb + " " + object + "."
 }
+
+// SkipRequest describes a skip that has come while the attempt ran, or returns "". That of a failed
+// attempt is among the delivery's actions.
+func SkipRequest(a operate.Attempt) string {
+	switch {
+	case a.SkipRequest == nil, !a.EndedAt.IsZero() && a.State != operate.Succeeded:
+		return ""
+	case a.State == operate.Succeeded:
+		return fmt.Sprintf("The skip by %s had no effect, since attempt %d succeeded", a.SkipRequest.By, a.Number)
+	}
+	return fmt.Sprintf("The skip by %s takes effect if attempt %d fails or snoozes", a.SkipRequest.By, a.Number)
+}
+
+// EventID returns the ID that a typed text names. The engine stores a UUID in lowercase, and some
+// tools show it in capitals.
+func EventID(typed string) string {
+	typed = strings.TrimSpace(typed)
+	if uuid.MatchString(typed) {
+		return strings.ToLower(typed)
+	}
+	return typed
+}
+
+var uuid = regexp.MustCompile(`(?i)^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // JSON indents a payload.
 func JSON(text json.RawMessage) string {

@@ -150,8 +150,26 @@ func (x *execution) snooze(advice lifecycle.Advice) lease.ReleaseFunc {
 	return func(ctx context.Context) (held bool, err error) {
 		reply, err := x.Run(ctx, x.Commands.Snooze(x.held(), delay, advice.Guarded))
 		x.pollerHints.RetryDueIn(delay, x.topic) // it may be applied even after an error
+		if err == nil && reply.Matched == 0 {
+			return x.failSkipped(ctx)
+		}
 		return reply.Matched > 0, err
 	}
+}
+
+// failSkipped ends an attempt whose snooze has matched nothing. Unless its lease is lost, an
+// operator has skipped it, which would never take effect if it went on snoozing.
+func (x *execution) failSkipped(ctx context.Context) (held bool, err error) {
+	why := lifecycle.Failure{Code: lifecycle.CodeHandlerError, Name: "Snoozed", Message: "the handler snoozed after an operator's skip"}
+	reply, err := x.Run(ctx, x.Commands.Fail(x.held(), why))
+	if reply.Document == nil {
+		return false, err
+	}
+	ended := lifecycle.DecodeAttempt(reply.Document)
+	x.Telemetry.AttemptEnded(ctx, ended)
+	_, err = x.maintenance.AfterFailure(ctx, x.delivery, ended)
+	x.Report(err) // reconciliation completes it
+	return true, nil
 }
 
 func (x *execution) leaseLost(what string) error {

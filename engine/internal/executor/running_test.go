@@ -77,7 +77,7 @@ func TestOutcomes(t *testing.T) {
 		{"timed out", result{started: true, timedOut: true, failure: &lifecycle.Failure{Message: "canceled"}}, nil,
 			"attempt.fail subscription.find attempt.retry", nil, "", "the handler timed out: canceled"},
 		{"snoozed", snooze, nil, "attempt.snooze", nil, "", ""},
-		{"snoozed too late", snooze, stolen, "attempt.snooze", process.ErrLeaseLost, "its release was fenced out", ""},
+		{"snoozed too late", snooze, stolen, "attempt.snooze attempt.fail", process.ErrLeaseLost, "its release was fenced out", ""},
 		{"snoozed once", snooze, once, "attempt.fail delivery.fail", errNetwork, "", "snoozed, but an at-most-once event cannot run again"},
 		{"interrupted", interrupted, nil, "attempt.release", nil, "", ""},
 		{"interrupted too late", interrupted, stolen, "attempt.release", process.ErrLeaseLost, "its release was fenced out", ""},

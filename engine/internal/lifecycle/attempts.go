@@ -109,7 +109,8 @@ const (
 const snoozedAtField = "snoozedAt"
 
 // Snooze is Release with a later due date. To other releases, and to Pulse, the result looks like a
-// retry in its backoff. guarded says that a guard may have a record from the run that ends.
+// retry in its backoff. guarded says that a guard may have a record from the run that ends. It
+// does not match an attempt that has a SkipRequest.
 func (c *Commands) Snooze(attempt Held, delay time.Duration, guarded bool) store.Command {
 	increment := func(field string) bson.E {
 		return is(field, bson.D{is("$add", bson.A{ifNull(field, int64(0)), int64(1)})})
@@ -124,7 +125,8 @@ func (c *Commands) Snooze(attempt Held, delay time.Duration, guarded bool) store
 	postpone := setStage(fields...)
 	return store.Command{
 		Point: protocol.AttemptSnooze, Kind: store.Update, Collection: c.History,
-		Filter: attempt.fence(), Pipeline: append(postpone, bson.D{is("$unset", array(lockFields))}), Hint: indexID,
+		Filter:   append(attempt.fence(), is(SkipRequest, absent)),
+		Pipeline: append(postpone, bson.D{is("$unset", array(lockFields))}), Hint: indexID,
 	}
 }
 

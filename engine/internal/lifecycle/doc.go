@@ -118,6 +118,10 @@
 //	KeepAttempts          not retried     no next attempt: reconciliation creates it
 //	CreateAttempt         unique          a claimable attempt
 //
+// An operator's skip of a running attempt is a request, which takes effect if that attempt fails:
+//
+//	CreateSkipped         unique          a pending delivery: reconciliation ends it
+//
 // The read commands are in queries.go, scans.go, next.go and progress.go. What only Pulse and the
 // data of older releases need is in pulse.go and releases.go, which a reader can skip.
 package lifecycle

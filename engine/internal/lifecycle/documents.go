@@ -302,6 +302,7 @@ type Attempt struct {
 	CreatedAt, DueAt, StartedAt, EndedAt bson.DateTime
 	ErrorCode                            string
 	Error                                bson.D // a stored Failure
+	SkipRequest                          bson.D // see the constant
 	RetriedAfter                         int64
 	Suspect                              bool // see suspectField
 	Key                                  Key
@@ -329,6 +330,8 @@ func DecodeAttempt(stored bson.D) (a Attempt) {
 			a.Status, _ = field.Value.(string)
 		case RetriedAfter:
 			a.RetriedAfter = document.Integer(field.Value)
+		case SkipRequest:
+			a.SkipRequest, _ = field.Value.(bson.D)
 		case suspectField:
 			a.Suspect, _ = field.Value.(bool)
 		case OrderingKey:

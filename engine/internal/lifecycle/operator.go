@@ -1,6 +1,8 @@
 package lifecycle
 
 import (
+	"slices"
+
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -17,6 +19,9 @@ import (
 const (
 	// RetriedAfter is a field of deliveries and attempts. It is absent until the first retry.
 	RetriedAfter = "retriedAfter"
+	// SkipRequest is a field of attempts: the action of an operator who has skipped the delivery
+	// while the attempt ran. It takes effect if the attempt fails or snoozes.
+	SkipRequest = "skipRequest"
 	// Paused is a boolean field of subscriptions.
 	Paused = "paused"
 	// PauseRevision counts the changes of Paused, Removing and SuccessorField, and fences them.
@@ -28,10 +33,14 @@ const (
 // keptActions is how many actions a document records.
 const keptActions = 20
 
+// Action is the record of an operator's action, as an expression of a pipeline update.
+func Action(kind, by, reason string) bson.D {
+	return bson.D{is("kind", kind), is("at", "$$NOW"), is("by", literal(by)), is("reason", literal(reason))}
+}
+
 // RecordAction is the field of a pipeline update that appends an action to the document.
 func RecordAction(kind, by, reason string) bson.E {
-	action := bson.D{is("kind", kind), is("at", "$$NOW"), is("by", literal(by)), is("reason", literal(reason))}
-	all := bson.D{is("$concatArrays", bson.A{ifNull("actions", bson.A{}), bson.A{action}})}
+	all := bson.D{is("$concatArrays", bson.A{ifNull("actions", bson.A{}), bson.A{Action(kind, by, reason)}})}
 	return is("actions", bson.D{is("$slice", bson.A{all, int32(-keptActions)})})
 }
 
@@ -63,6 +72,24 @@ func NotRetriedSince(attempt int64) bson.E {
 // missing. The attempts are in ascending order.
 func (d Delivery) AwaitsRetry(attempts []Attempt) bool {
 	return d.RetriedAfter > 0 && (len(attempts) == 0 || attempts[len(attempts)-1].Number <= d.RetriedAfter)
+}
+
+// SkipFailure is the stored error of an attempt that an operator has skipped.
+func SkipFailure(by, reason string) bson.D {
+	return bson.D{
+		is("code", CodeSkipped), is("name", "Skipped"), is("permanent", true), is("message", "skipped by "+by+": "+reason),
+	}
+}
+
+// CreateSkipped inserts the attempt after a failed one that has a SkipRequest. It has already
+// ended, so no worker can claim it, and the failed attempt keeps its own error.
+func (c *Commands) CreateSkipped(id string, delivery Delivery, failed Attempt) store.Command {
+	insert := c.CreateRetry(id, delivery, failed, 0)
+	attempt := slices.DeleteFunc(insert.Documents[0], func(field bson.E) bool { return field.Key == "status" })
+	failure := SkipFailure(document.Text(failed.SkipRequest, "by"), document.Text(failed.SkipRequest, "reason"))
+	insert.Documents[0] = append(attempt,
+		is("status", Error), is("endedAt", failed.EndedAt), is("error", failure), is("actions", bson.A{failed.SkipRequest}))
+	return insert
 }
 
 // Retry is a delivery that an operator has reopened.

@@ -83,6 +83,9 @@ func (m *Maintenance) AfterSuccess(ctx context.Context, attempt lifecycle.Attemp
 // and reconciliation all call it. It reads the policy again, so that a replica with an older
 // configuration follows the newer one.
 func (m *Maintenance) AfterFailure(ctx context.Context, delivery lifecycle.Delivery, failed lifecycle.Attempt) (changed bool, err error) {
+	if failed.SkipRequest != nil && failed.ErrorCode != lifecycle.CodeSkipped { // a released one can be skipped at once
+		return m.completeOperatorSkip(ctx, delivery, failed)
+	}
 	topic := m.topics.Find(failed.Topic)
 	if err := m.topics.Refresh(ctx, topic); err != nil {
 		return false, err
@@ -105,6 +108,18 @@ func (m *Maintenance) AfterFailure(ctx context.Context, delivery lifecycle.Deliv
 		m.logFailure(slog.LevelWarn, "fencepost: attempt failed", failed, slog.Duration("next", delay))
 	}
 	return changed, err
+}
+
+// completeOperatorSkip ends a delivery that an operator has skipped while its failed attempt ran.
+func (m *Maintenance) completeOperatorSkip(ctx context.Context, delivery lifecycle.Delivery, failed lifecycle.Attempt) (
+	changed bool, err error) {
+	insert := m.Commands.CreateSkipped(m.Host.NewID(), delivery, failed)
+	if created, err := m.insertAttempt(ctx, insert); !created {
+		return false, err
+	}
+	m.logFailure(slog.LevelWarn, "fencepost: attempt failed, and an operator has skipped the delivery", failed)
+	_, err = m.endDelivery(ctx, m.Commands.FailDelivery(lifecycle.DecodeAttempt(insert.Documents[0])))
+	return true, err
 }
 
 // logFailure logs a failed attempt. Only the replica that creates the retry or ends the delivery

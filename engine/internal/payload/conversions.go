@@ -34,8 +34,8 @@ func (d dialect) checkValues(n node) error {
 	return nil
 }
 
-// isAlwaysExact reports whether any type that accepts the value reads it right. Most values are, and
-// need no look at their type.
+// isAlwaysExact reports whether any type that accepts the value reads it right. Most values are,
+// and need no look at their type.
 func isAlwaysExact(stored bson.RawValue) bool {
 	const objectIDAsText = 4 + len(bson.ObjectID{}) + 1 // with its length and its terminator
 	isText := stored.Type == bson.TypeString && len(stored.Value) != objectIDAsText

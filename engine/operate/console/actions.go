@@ -52,6 +52,7 @@ func on[Target any](
 			return operate.Result{}, err
 		}
 		r.Revision = query.Get("revision")
+		r.IfItFails = true
 		return act(c, ctx, target, r)
 	}
 }
@@ -99,6 +100,9 @@ func (c *console) plan(ctx context.Context, r *http.Request, a action, query url
 		return view{}, err
 	}
 	v := view{Title: opsformat.Outcome(a.kind, result, true), Result: result}
+	if result.IfItFails {
+		a.effect = "The handler is not stopped. If it succeeds, the skip has no effect. Otherwise no further attempt runs."
+	}
 	if result.Revision != "" {
 		query.Set("revision", result.Revision)
 	}

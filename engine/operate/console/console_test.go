@@ -89,7 +89,7 @@ func TestAccess(t *testing.T) {
 		{options: locked, header: basic, path: "retry-all", status: 200, text: `value="oncall"`},
 		{options: console.Options{Authenticate: func(*http.Request) (string, bool) { return "", false }}, status: 403},
 		{status: 200, text: "<h1>8 deliveries failed</h1>"}, // none of the above has acted
-		{status: 200, text: "<li>ledger.entry in billing <b>is blocked by a retry</b></li>"},
+		{status: 200, text: shop.Entries[0] + `&amp;group=billing">ledger.entry in billing <b>is blocked by a retry</b></a></li>`},
 	} {
 		x.check(t, shop)
 	}
@@ -121,7 +121,8 @@ func TestPagesAndActions(t *testing.T) {
 		{path: "payload?event=x", status: 404},
 		{status: 200, text: `href="list?state=dismissed"`},
 		{path: "list?after=x", status: 400, text: "page token"},
-		{path: "delivery?event=x", status: 404},
+		{path: "delivery?event=x", status: 404, text: "UUIDs of 36 characters"},
+		{path: "delivery?event=" + strings.ToUpper(shop.Entries[0]), status: 200, text: "Event " + shop.Entries[0]},
 		{path: "delivery" + order, status: 200, text: "2 groups"},
 		{path: "delivery" + head, status: 200, text: "&lt;b&gt;behind"},
 		{path: "retry" + order + "&group=mail", status: 409, text: "at-most-once"},

@@ -67,6 +67,11 @@ func TestNoKeySelectsOnlyTheEventsWithoutOne(t *testing.T) {
 		list := d.get(d.link(d.get(""), "(no key)"))
 		d.has(list, "Matches: <b>1</b>", keyless, `name="nokey"`)
 		d.lacks(list, a, b)
+		d.has(list, "jobs in shop, (no key)</small>")
+		typed := d.get("list?nokey=1&key=a") // as the list's form sends it
+		d.has(typed, "Matches: <b>1</b>", a)
+		d.lacks(typed, keyless, "nokey")
+		d.has(d.get("dismiss-all?nokey=1&key=a"), "would dismiss 1 delivery")
 		form := d.get(d.link(list, "dismiss all that match…"))
 		d.has(form, "would dismiss 1 delivery", "(no key)")
 		d.has(d.submit(d.Context(), "dismiss-all", form), "Dismissed 1 delivery")
@@ -82,7 +87,7 @@ func TestHeldKeysAreCountedAndExplained(t *testing.T) {
 		}
 		d.age("deliveries", "updatedAt")
 		overview := d.get("")
-		d.has(overview, "<li>jobs in shop <b>has 17 held keys</b></li>", "the first 10 are")
+		d.has(overview, `">jobs in shop <b>has 17 held keys</b></a></li>`, "the first 10 are")
 		if n := strings.Count(overview, ">account-"); n != 10 {
 			d.Errorf("%d keys are named, want 10", n)
 		}
@@ -110,6 +115,16 @@ func TestQueuedLeavesOutTheHeadsThatRetry(t *testing.T) {
 		}
 		if query.After != "" {
 			d.Error("a further page follows")
+		}
+	})
+}
+
+func TestARowHasTheWholeOfALongError(t *testing.T) {
+	atDesk(t, failOnce, func(d *desk) {
+		long := strings.Repeat("before ", 50) + "the cause" + strings.Repeat(" after", 50)
+		d.publish(operate.Failed, 2, long, "short")
+		if list := d.get("list"); strings.Count(list, "<pre>"+long+"</pre>") != 2 || strings.Count(list, "The whole error") != 2 {
+			d.Errorf("want it once among the errors, and once among the deliveries:\n%s", list)
 		}
 	})
 }

@@ -36,6 +36,7 @@ func (c *console) offersOfDelivery(ctx context.Context, d operate.Detail) (o off
 		names = []string{"retry", "skip"}
 	case d.Head == d.EventID && d.State != operate.Pending,
 		d.Error != nil, // it retries, and an attempt runs or has just ended
+		d.ByKey && d.State == operate.Running,
 		d.ByKey && d.State == operate.Pending && d.Attempt == 0: // behind its key's oldest
 		names = []string{"skip"}
 	}

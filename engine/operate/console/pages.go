@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -48,6 +49,9 @@ func (c *console) list(r *http.Request) (v view, err error) {
 	v = view{template: "list", Title: "Deliveries", Query: r.URL.Query()}
 	trim(v.Query, "state", "error")
 	v.Notice = dropUnsuitable(v.Query)
+	if !slices.Contains(keysOf(v.Query), "") {
+		v.Query.Del("nokey")
+	}
 	v.Filter, v.Page, err = c.readPage(r.Context(), v.Query)
 	// The name of a group or a topic may end in a space, so it is first tried as it was typed.
 	if errors.Is(err, operate.ErrNotFound) && trim(v.Query, "group", "topic") {

@@ -30,11 +30,12 @@ func filterOf(query url.Values) (operate.Filter, error) {
 }
 
 // keysOf returns the selected ordering keys. A form sends an empty key for any, so the events
-// without a key have a parameter of their own.
+// without a key have a parameter of their own. A typed key replaces it, as it does in the form's
+// field.
 func keysOf(query url.Values) []string {
 	keys := slices.DeleteFunc(slices.Clone(query["key"]), func(key string) bool { return key == "" })
-	if query.Get("nokey") != "" {
-		keys = append(keys, "")
+	if len(keys) == 0 && query.Get("nokey") != "" {
+		return []string{""}
 	}
 	return keys
 }
@@ -44,7 +45,7 @@ func refOf(query url.Values) (operate.Ref, error) {
 	if err != nil {
 		err = fmt.Errorf("%w: attempt %q is not a number", operate.ErrInvalid, query.Get("attempt"))
 	}
-	event := strings.TrimSpace(query.Get("event"))
+	event := opsformat.EventID(query.Get("event"))
 	return operate.Ref{Group: query.Get("group"), EventID: event, Attempt: attempt}, err
 }
 

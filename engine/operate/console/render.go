@@ -117,6 +117,29 @@ func holdupOf(t operate.TopicStatus) (h holdup) {
 	return h
 }
 
+// troubleLink leads from a topic's line of trouble to what has caused it. If that is no event and
+// no list, it leads to the topic's row, which has the anchor.
+func troubleLink(t operate.TopicStatus, anchor string) string {
+	list := func(state operate.State) string {
+		return link("list", "group", t.Group, "topic", t.Topic, "state", string(state))
+	}
+	_, event := opsformat.Holdup(t)
+	switch {
+	case t.Group == "", t.Paused, t.Cause == operate.NoReplica, t.Cause == operate.NoWorker:
+	case t.Cause == operate.HeldKey, t.Cause == "" && t.HeldKeyCount > 0:
+		return list(operate.Failed)
+	case event != "":
+		return link("delivery", "group", t.Group, "event", event)
+	case t.Abandoned > 0:
+		return list(operate.Abandoned)
+	case t.Retrying > 0:
+		return list(operate.Retrying)
+	case t.Failed > 0:
+		return list(operate.Failed)
+	}
+	return "#" + anchor
+}
+
 func address(page string, query url.Values, pairs []string) string {
 	for pair := range slices.Chunk(pairs, 2) {
 		if pair[1] == "" {
@@ -146,6 +169,7 @@ var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"age": opsformat.Age, "count": opsformat.Count, "time": opsformat.Time, "json": opsformat.JSON,
 	"shorten": opsformat.Shorten, "deliveries": opsformat.Deliveries,
 	"trouble": opsformat.Trouble, "topicName": opsformat.TopicName, "holdup": holdupOf, "ended": hasEnded,
+	"skipRequest": opsformat.SkipRequest, "troubleLink": troubleLink,
 	"heldKeys": opsformat.HeldKeys, "keyList": keyList, "keysOf": keysOf,
 	"keyName":      func(key string) string { return cmp.Or(key, opsformat.NoKey) },
 	"holdsKey":     func() string { return opsformat.HoldsKey },

@@ -270,10 +270,15 @@ func TestTheHeadlineNamesAHungHandler(t *testing.T) {
 			bson.M{"$set": bson.M{"startedAt": time.Now().Add(-5 * time.Minute)}}))
 		must(d.database.Collection("orionjs.pulse.deliveries").UpdateMany(d.Context(), bson.M{},
 			bson.M{"$set": bson.M{"createdAt": time.Now().Add(-5 * time.Minute)}}))
-		d.has(d.get(""), "<li>jobs in shop <b>has a slow handler</b></li>", "It has a handler that has run for 5m")
+		d.has(d.get(""), `">jobs in shop <b>has a slow handler</b></a></li>`, "It has a handler that has run for 5m")
 		page := d.get("delivery?event=" + id)
 		worker := must(d.client.Show(d.Context(), operate.Ref{EventID: id})).Attempts[0].Worker
-		d.has(page, "No skip is possible: attempt 1 is running", `Worker <span class="id">`+html.EscapeString(worker))
+		d.has(page, `Worker <span class="id">`+html.EscapeString(worker))
+		form := d.get(d.link(page, "skip…"))
+		d.has(form, "if its running attempt fails", "If it succeeds, the skip has no effect")
+		d.submit(d.Context(), "skip", form)
+		page = d.get("delivery?event=" + id)
+		d.has(page, "takes effect if attempt 1 fails or snoozes")
 		d.lacks(page, "skip…")
 	})
 }
@@ -282,12 +287,12 @@ func TestTheHeadlineNamesATopicWithoutAReplica(t *testing.T) {
 	atDesk(t, failOnce, func(d *desk) {
 		id := d.fail("a")[0]
 		must(d.client.Retry(d.Context(), operate.Ref{EventID: id}, operate.Request{By: "other", Reason: "test"}))
-		d.has(d.get(""), "<h1>1 topic needs attention</h1>", "<li>jobs in shop <b>has 1 retrying delivery</b></li>")
+		d.has(d.get(""), "<h1>1 topic needs attention</h1>", `">jobs in shop <b>has 1 retrying delivery</b></a></li>`)
 		for _, field := range []string{"nextAttemptAt", "startedAt", "endedAt"} {
 			must(d.database.Collection("orionjs.pulse.history").UpdateMany(d.Context(), bson.M{field: bson.M{"$exists": true}},
 				bson.M{"$set": bson.M{field: time.Now().Add(-5 * time.Minute)}}))
 		}
-		d.has(d.get(""), "<li>jobs in shop <b>has no replica at work</b></li>")
+		d.has(d.get(""), `">jobs in shop <b>has no replica at work</b></a></li>`)
 		d.has(d.get("delivery?follow=1&event="+id), "follow=2")
 		d.lacks(d.get("delivery?follow=15&event="+id), "http-equiv")
 
