@@ -53,6 +53,10 @@ func Load(server *wire.Server, folder string) error {
 	if err != nil {
 		return err
 	}
+	if len(files) == 0 && isOfOneDatabase(folder) {
+		return fmt.Errorf("%s has the collections of one database; name the folder that contains it, %s",
+			folder, filepath.Join(folder, ".."))
+	}
 	if _, err := os.Stat(filepath.Join(folder, prelude)); err != nil && len(files) == 0 {
 		return fmt.Errorf("%s: no file DATABASE/COLLECTION%s in it; mongodump --out writes such a folder", folder, dataSuffix)
 	}

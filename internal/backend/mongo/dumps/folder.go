@@ -46,6 +46,16 @@ func list(folder string) (files []dumpFile, err error) {
 	return files, err
 }
 
+// isOfOneDatabase reports whether collections lie in the folder itself, as in the one that
+// "mongodump --db" writes for its database. Nothing in there says which database that is.
+func isOfOneDatabase(folder string) bool {
+	entries, _ := os.ReadDir(folder) // list has read it
+	return slices.ContainsFunc(entries, func(entry fs.DirEntry) bool {
+		name := strings.TrimSuffix(entry.Name(), gzipSuffix)
+		return name != "oplog"+dataSuffix && (strings.HasSuffix(name, dataSuffix) || strings.HasSuffix(name, metadataSuffix))
+	})
+}
+
 // dataOf maps a metadata file without a data file (a view) to the path that its data file would
 // have. It returns other paths unchanged.
 func dataOf(path string) string {

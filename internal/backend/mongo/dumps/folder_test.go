@@ -138,3 +138,13 @@ func FuzzLoad(f *testing.F) {
 		}
 	})
 }
+
+func TestTheFolderOfOneDatabaseIsRefusedWithItsParent(t *testing.T) {
+	for _, name := range []string{"orders.bson", "orders.bson.gz", "view.metadata.json"} {
+		folder := folderWith(t, map[string]string{name: oneDocument, "prelude.json": "{}"})
+		err := dumps.Load(newServer(t), filepath.Join(folder, "shop"))
+		if err == nil || !strings.HasSuffix(err.Error(), "the folder that contains it, "+folder) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
