@@ -70,10 +70,11 @@ type jsonNote struct {
 func writeJSON(out io.Writer, all report) error {
 	document := struct {
 		Version int            `json:"version"`
+		Verdict Verdict        `json:"verdict"`
 		Totals  map[Status]int `json:"totals"`
 		Results []jsonResult   `json:"results"`
 		Notes   []jsonNote     `json:"notes,omitempty"`
-	}{Version: jsonVersion, Totals: map[Status]int{Holds: 0, Violated: 0, Skipped: 0}, Results: []jsonResult{}}
+	}{Version: jsonVersion, Verdict: VerdictOf(all.Results), Totals: map[Status]int{Holds: 0, Violated: 0, Skipped: 0}, Results: []jsonResult{}}
 	for _, note := range all.Notes {
 		document.Notes = append(document.Notes, jsonNote{note.Kind, note.Name, note.Note})
 	}
@@ -112,8 +113,12 @@ func writeCSV(out io.Writer, all report) error {
 		"exercise")
 	for _, r := range all.Results {
 		head := []string{r.Kind, r.Name, strconv.Itoa(r.Runs), strconv.Itoa(r.Failed)}
-		if len(r.Checks) == 0 || r.Skipped != "" {
-			line(append(head, "", string(r.Status()), "", "", r.Skipped, "", r.Reproduce, "")...)
+		status := string(r.Status())
+		if r.Inconclusive {
+			status = "inconclusive"
+		}
+		if len(r.Checks) == 0 || r.Skipped != "" || r.isFailedTally() {
+			line(append(head, "", status, "", "", r.Skipped, "", r.Reproduce, "")...)
 		}
 		for _, c := range r.Checks {
 			if len(c.Violations) == 0 && r.Skipped == "" {

@@ -4,6 +4,7 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -39,7 +40,8 @@ type (
 )
 
 // writeJUnit writes JUnit's XML: a suite for each result, and a test case for each of its checks.
-// An invariant that judged no case is skipped. The row of a table is one case.
+// An invariant that judged no case is skipped. The row of a table is one case. The suites that
+// fail come first.
 func writeJUnit(out io.Writer, of report) error {
 	results := of.Results
 	if len(results) == 0 { // CI servers reject a file without a test case
@@ -54,6 +56,7 @@ func writeJUnit(out io.Writer, of report) error {
 		all.Failures += suite.Failures
 		all.Suites = append(all.Suites, suite)
 	}
+	slices.SortStableFunc(all.Suites, func(a, b junitSuite) int { return min(1, b.Failures) - min(1, a.Failures) })
 	if _, err := io.WriteString(out, xml.Header); err != nil {
 		return err
 	}
@@ -75,6 +78,20 @@ func junitSuiteOf(r *Result) junitSuite {
 		suite.Tests++
 		suite.Cases = append(suite.Cases, junitCase{Class: suite.Name, Name: name})
 		return &suite.Cases[len(suite.Cases)-1]
+	}
+	fail := func(message junitMessage) junitSuite {
+		alone := add(r.Name)
+		alone.Time = suite.Time
+		alone.Failure = []junitMessage{message}
+		suite.Failures = 1
+		return suite
+	}
+	if r.isFailedTally() {
+		return fail(junitMessage{Message: fmt.Sprintf("%d of %d runs failed", r.Failed, r.Runs), Type: r.Name})
+	}
+	if r.Inconclusive && r.Status() == Skipped {
+		u := r.unfinished()
+		return fail(junitMessage{Message: u.Title + ": " + u.Reason, Type: "inconclusive", Text: u.text()})
 	}
 	if status := r.Status(); status == Skipped || len(r.Checks) == 0 {
 		alone := add(r.Name)

@@ -3,6 +3,7 @@ package reports
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -17,15 +18,18 @@ func writeMarkdown(out io.Writer, all report) error {
 	results := all.Results
 	var b strings.Builder
 	counts := map[Status]int{}
-	absent := 0
+	absent, open := 0, 0
 	for i := range results {
 		if results[i].IsAbsent {
 			absent++
+		} else if results[i].Inconclusive && results[i].Status() == Skipped {
+			open++
 		} else {
 			counts[results[i].Status()]++
 		}
 	}
-	fmt.Fprintf(&b, "## Fencepost: %s\n\n", formatTotals(counts, absent))
+	fmt.Fprintf(&b, "## Fencepost: %s\n\n", formatTotals(counts, open, absent))
+	writeCauses(&b, results)
 	if unchecked := Unchecked(results...); unchecked != "" {
 		b.WriteString(unchecked + "\n\n")
 	}
@@ -43,7 +47,7 @@ func writeMarkdown(out io.Writer, all report) error {
 	b.WriteString("| | what | runs | |\n|---|---|---:|---|\n")
 	for _, status := range []Status{Violated, Skipped, Holds} {
 		for i := range results {
-			if r := &results[i]; r.Status() == status {
+			if r := &results[i]; r.Look() == status {
 				writeRow(&b, r)
 			}
 		}
@@ -74,11 +78,36 @@ func writeMarkdown(out io.Writer, all report) error {
 	return err
 }
 
-func formatTotals(counts map[Status]int, absent int) string {
-	total := counts[Violated] + counts[Skipped] + counts[Holds]
+// writeCauses begins the summary of a failure with why it has failed, and what to do.
+func writeCauses(b *strings.Builder, results []Result) {
+	verdict := VerdictOf(results)
+	if verdict.Outcome == Failed && slices.ContainsFunc(results, func(r Result) bool { return r.Status() == Violated }) {
+		fmt.Fprintf(b, "**Failed:** %s\n\n**What to do:** %s\n\n", escapeCell(verdict.Cause), escapeCell(verdict.Advice))
+	}
+	block := func(text string) {
+		if fence := fenceFor(text); text != "" && b.Len()+len(text) <= maxMarkdownBytes/4 {
+			fmt.Fprintf(b, "%stext\n%s\n%s\n\n", fence, text, fence)
+		}
+	}
+	for _, u := range unfinishedOf(results) {
+		fmt.Fprintf(b, "**%s:** %s\n\n", escapeCell(u.Title), escapeCell(u.Reason))
+		block(u.Output)
+		fmt.Fprintf(b, "**What to do:** %s\n\n", escapeCell(u.Advice))
+		block(u.Reproduce)
+	}
+}
+
+// formatTotals is the summary's heading. open counts the results that fail without a violation.
+func formatTotals(counts map[Status]int, open, absent int) string {
+	total := counts[Violated] + counts[Skipped] + counts[Holds] + open
 	text := fmt.Sprintf("%d of %d hold", counts[Holds], total)
-	if counts[Violated] > 0 {
+	switch {
+	case counts[Violated] > 0 && open > 0:
+		text = fmt.Sprintf("❌ %d of %d violated, %d without a verdict", counts[Violated], total, open)
+	case counts[Violated] > 0:
 		text = fmt.Sprintf("❌ %d of %d violated", counts[Violated], total)
+	case open > 0:
+		text = fmt.Sprintf("❌ failed, %d of %d without a verdict", open, total)
 	}
 	if counts[Skipped] > 0 {
 		text += fmt.Sprintf(", %d skipped", counts[Skipped])
@@ -96,6 +125,9 @@ func (r *Result) hasNoteOfTable() bool { return r.IsRow && len(r.CrashTables) > 
 
 func writeRow(b *strings.Builder, r *Result) {
 	details := r.Skipped
+	if r.Inconclusive {
+		details = firstLine(details) // the summary begins with the whole text
+	}
 	if r.Note != "" && !r.hasNoteOfTable() {
 		details = strings.TrimPrefix(details+"; "+r.Note, "; ")
 	}
@@ -115,7 +147,7 @@ func writeRow(b *strings.Builder, r *Result) {
 	if r.Failed > 0 && r.Runs > 1 {
 		runs = fmt.Sprintf("%d, %d failed", r.Runs, r.Failed)
 	}
-	fmt.Fprintf(b, "| %s | %s | %s | %s |\n", marks[r.Status()], escapeCell(strings.TrimSpace(r.Kind+" "+r.Name)), runs,
+	fmt.Fprintf(b, "| %s | %s | %s | %s |\n", marks[r.Look()], escapeCell(strings.TrimSpace(r.Kind+" "+r.Name)), runs,
 		strings.TrimSuffix(details, "<br>"))
 }
 

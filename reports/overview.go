@@ -26,6 +26,7 @@ type overview struct {
 	Results, Notes    []Result
 	Kinds             []kindOfResults
 	Skipped           []Result
+	Unfinished        []unfinished
 
 	// Table is the engine's crash table, if each row has a page that is named after its scenario.
 	Table *CrashTable
@@ -97,7 +98,7 @@ func (o *overview) count(r *Result) {
 		i = len(o.Kinds)
 		o.Kinds = append(o.Kinds, kindOfResults{Kind: r.Kind, Status: Holds})
 	}
-	kind, status := &o.Kinds[i], r.Status()
+	kind, status := &o.Kinds[i], r.Look()
 	kind.All++
 	switch {
 	case status == Holds:
@@ -117,6 +118,8 @@ type violationGroup struct {
 	Times            int
 	Violation        Violation
 	Name             string // of the result
+	// SharesPage says that the example's page is about several checks, and may lead with another.
+	SharesPage bool
 }
 
 func overviewOf(all report) *overview {
@@ -142,9 +145,8 @@ func overviewOf(all report) *overview {
 		for _, check := range results[i].Checks {
 			unlisted := check.Unlisted
 			for _, v := range check.Violations {
-				v.Page = cmp.Or(v.Page, results[i].Page)
 				if !v.isToldByCause() {
-					o.add(check, v, results[i].Name).Times += unlisted
+					o.add(check, v, &results[i]).Times += unlisted
 					unlisted = 0
 					violated[check.Label()] = true
 				}
@@ -154,7 +156,16 @@ func overviewOf(all report) *overview {
 	failures := len(violated)
 	o.mergeByRun()
 	o.Verdict, o.Headline = "Everything holds", describeSuccess(results)
-	switch {
+	o.Unfinished = unfinishedOf(results)
+	switch verdict := VerdictOf(results); {
+	case verdict.Outcome == CouldNotRun:
+		o.Status = Violated
+		o.Verdict = "Failed: it could not run"
+		o.Headline = page.SentenceOf(o.Unfinished[0].Reason)
+	case verdict.Outcome == Failed && counts[Violated] == 0:
+		o.Status = Violated
+		o.Verdict = "Failed: it is inconclusive"
+		o.Headline = page.SentenceOf(o.Unfinished[0].Reason)
 	case len(o.Causes) > 0 && o.Causes[0].Fails:
 		o.Status = Violated
 		o.Verdict = fmt.Sprintf("%d of %d violated", counts[Violated], len(results))
@@ -183,6 +194,9 @@ func overviewOf(all report) *overview {
 func (o *overview) nameMutant(name string) {
 	if slices.ContainsFunc(o.Results, func(r Result) bool { return r.Failed > 0 }) {
 		o.Verdict = "The mutant " + name + " is killed: " + o.Verdict
+		return
+	}
+	if len(o.Unfinished) > 0 {
 		return
 	}
 	o.Verdict = "The mutant " + name + " has survived"
@@ -229,20 +243,27 @@ func withoutLocation(v *Violation) string {
 func shorten(text string) string { return (&names{}).Abbreviate(text) }
 
 // add merges a violation into the group of its check. A test has a group for each invariant.
-func (o *overview) add(check Check, v Violation, name string) *violationGroup {
+// Its example is one whose page leads with that check, if there is one, and has the shortest plan.
+func (o *overview) add(check Check, v Violation, of *Result) *violationGroup {
+	sharesPage := slices.ContainsFunc(of.Checks, func(other Check) bool {
+		return other.Title() != check.Title() && len(other.Violations) > 0 && (v.Page == "" || other.Violations[0].Page == v.Page)
+	})
+	v.Page = cmp.Or(v.Page, of.Page)
+	sharesPage = sharesPage && v.Page != ""
 	isOwn := func(g violationGroup) bool { return g.Title == check.Label() && g.Violation.Invariant == v.Invariant }
 	i := slices.IndexFunc(o.Groups, isOwn)
 	if i < 0 {
 		i = len(o.Groups)
 		o.Groups = append(o.Groups, violationGroup{
-			Title: check.Label(), First: check.Label(), Statement: check.Statement, Violation: v, Name: name,
+			Title: check.Label(), First: check.Label(), Statement: check.Statement, Violation: v, Name: of.Name, SharesPage: sharesPage,
 		})
 	}
 	group := &o.Groups[i]
 	group.Times++
-	if len(v.Plan) < len(group.Violation.Plan) {
+	if (group.SharesPage && !sharesPage) || (group.SharesPage == sharesPage && len(v.Plan) < len(group.Violation.Plan)) {
 		group.Violation = v
-		group.Name = name
+		group.Name = of.Name
+		group.SharesPage = sharesPage
 	}
 	return group
 }
@@ -272,6 +293,9 @@ func (o *overview) mergeByRun() {
 			groups = append(groups, g)
 			continue
 		}
+		if groups[same].SharesPage && !g.SharesPage { // the page leads with this one
+			groups[same], g = g, groups[same]
+		}
 		groups[same].Title += ", " + g.Title
 		groups[same].Times += g.Times
 	}
@@ -279,7 +303,7 @@ func (o *overview) mergeByRun() {
 }
 
 func (o *overview) write(out io.Writer) error {
-	return template.Must(page.Templates().New("sweep.html").Parse(sweepTemplate)).Execute(out, o)
+	return template.Must(page.Templates().New("sweep.html").Funcs(template.FuncMap{"firstLine": firstLine}).Parse(sweepTemplate)).Execute(out, o)
 }
 
 //go:embed sweep.html

@@ -115,7 +115,7 @@ func (p *Page) Write(out io.Writer) error {
 	}
 	names, run := namesOf(j), (&explore.Failure{Subject: p.Subject, Outcome: &explore.Outcome{Run: p.Run}}).Core()
 	core := page.Page{
-		Title: p.Result.Name, Reproduce: p.Result.Reproduce, Status: string(p.Result.Status()), Hash: p.Run.StoredHash,
+		Title: p.Result.Name, Reproduce: p.Result.Reproduce, Status: string(p.Result.Look()), Hash: p.Run.StoredHash,
 		Run: run.Outcome, Subject: run.Subject, Checks: pageChecks(p.Result.Checks), Evidence: p.Evidence, Table: p.Table,
 		Sentences: sentencesOf(j, sentence), HasIndex: p.HasIndex,
 		Protocol: page.Protocol{Names: names, Draw: drawEngine(j, names), Lede: describeOutcome(j), Window: windowOf(j)},
@@ -125,6 +125,14 @@ func (p *Page) Write(out io.Writer) error {
 		if p.Result.Status() == Holds {
 			core.Account = accountOf(p.Run, p.Result.Checks, core.Sentences)
 		}
+	}
+	if p.Result.Status() == Skipped {
+		core.Verdict = "Not checked"
+		core.Headline = p.Result.unfinished().Reason
+	}
+	if p.Result.Status() == Skipped && p.Result.Inconclusive {
+		core.Verdict = "Failed: it is inconclusive"
+		core.Lede = strings.TrimSpace(p.Result.advice() + " " + core.Lede)
 	}
 	for _, remark := range p.Result.Remarks {
 		core.Lede = strings.TrimSpace(core.Lede + " " + page.SentenceOf(remark))

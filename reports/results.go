@@ -38,11 +38,17 @@ type Result struct {
 	Skipped string `json:"skipped,omitempty"`
 	// Inconclusive says that a skipped result fails its command, which had to check it.
 	Inconclusive bool `json:"inconclusive,omitempty"`
+	// IsError says that an error has stopped an inconclusive result. Skipped has its whole text.
+	IsError bool `json:"error,omitempty"`
+	// Advice, if set, says what to do about an inconclusive result.
+	Advice string `json:"-"`
 	// IsExcused says that a skipped result leaves nothing to check: its failure is known, or its
 	// window does not exist. A strict gate lets it pass.
 	IsExcused bool `json:"-"`
 	// IsAbsent says that it is the window that does not exist. Such a result does not limit a pass.
 	IsAbsent bool `json:"-"`
+	// IsTally says that the result only counts its failed runs, whose violations others list.
+	IsTally bool `json:"-"`
 	// IsRow says that the result is a row of a crash table, which JUnit shows as one test case.
 	IsRow bool `json:"-"`
 	// Checks lists what was checked. A result without any holds, unless it was skipped.
@@ -85,7 +91,7 @@ type Violation struct {
 	What string `json:"what"`
 	// Harm, if set, says in a few words what the violation means for a service. It is the headline.
 	Harm string `json:"-"`
-	// Fix, if set, is the usual remedy. The story has it too.
+	// Fix, if set, is the usual remedy.
 	Fix string `json:"-"`
 	// Test, Invariant, Message, Seed and Locations are set for the failure of a simulated run. Test
 	// includes the subtest, and for the engine it names the run.
@@ -157,7 +163,7 @@ const (
 // Status says whether all checks hold.
 func (r *Result) Status() Status {
 	switch {
-	case slices.ContainsFunc(r.Checks, func(c Check) bool { return len(c.Violations) > 0 }):
+	case r.isFailedTally(), slices.ContainsFunc(r.Checks, func(c Check) bool { return len(c.Violations) > 0 }):
 		return Violated
 	case r.Skipped != "":
 		return Skipped
@@ -187,6 +193,7 @@ func (r *Result) Add(other Result) {
 			continue
 		}
 		r.Checks[i].Violations = append(r.Checks[i].Violations, check.Violations...)
+		r.Checks[i].Unlisted += check.Unlisted
 	}
 }
 
@@ -210,7 +217,15 @@ const asExpected = "as expected"
 
 // Checked checks a run against all invariants and its scenario's expectations. bug is the mutant
 // planted in it.
-func Checked(run *scenarios.Run, bug scenarios.Bug) Result {
+func Checked(run *scenarios.Run, bug scenarios.Bug) Result { return checked(run, bug, true) }
+
+// maxListed is how many violations of one check a run's result lists. A broken engine can repeat
+// one thousands of times, and each has the run's whole timeline.
+const maxListed = 10
+
+// checked is Checked. Without context the violations have no timeline and no lines of source, which
+// take a replay of the run.
+func checked(run *scenarios.Run, bug scenarios.Bug, withContext bool) Result {
 	summary := Summarize(run)
 	result := Result{
 		Kind: "scenario", Name: strings.TrimSpace(summary.Scenario + " " + summary.Variant), Runs: 1,
@@ -220,10 +235,14 @@ func Checked(run *scenarios.Run, bug scenarios.Bug) Result {
 		result.Kind = "run"
 	}
 	reporter := violationReporter{name: cmp.Or(result.Name, result.Kind), run: run, bug: bug, reproduce: summary.Reproduce}
+	describe := reporter.violation
+	if !withContext {
+		describe = func(v properties.Violation) Violation { return Violation{What: v.What, Step: v.Step, Time: v.Time} }
+	}
 	if summary.Compared {
 		check := Check{Name: asExpected, Statement: "The run comes out as its scenario says.", Violations: []Violation{}}
 		for _, difference := range summary.Unexpected {
-			check.Violations = append(check.Violations, reporter.violation(properties.Violation{
+			check.Violations = append(check.Violations, describe(properties.Violation{
 				Property: check.Name, Step: summary.Steps, Time: lastTime(run), What: difference,
 			}))
 		}
@@ -232,8 +251,9 @@ func Checked(run *scenarios.Run, bug scenarios.Bug) Result {
 	for _, verdict := range properties.Check(run.Journal) {
 		check := checkOf(verdict.Property)
 		check.Notes, check.Exercise = verdict.Notes, new(verdict.Exercise())
-		for _, violation := range verdict.Violations {
-			check.Violations = append(check.Violations, reporter.violation(violation))
+		check.Unlisted = max(0, len(verdict.Violations)-maxListed)
+		for _, violation := range verdict.Violations[:len(verdict.Violations)-check.Unlisted] {
+			check.Violations = append(check.Violations, describe(violation))
 		}
 		result.Checks = append(result.Checks, check)
 	}
@@ -352,6 +372,9 @@ func (v *Violation) sentence() string {
 func (v *Violation) details() string {
 	var b strings.Builder
 	b.WriteString(v.sentence() + "\n")
+	if v.Fix != "" && !strings.Contains(v.Story, v.Fix) {
+		fmt.Fprintf(&b, "\nfix       %s\n", v.Fix)
+	}
 	if len(v.Lines) > 0 {
 		fmt.Fprintf(&b, "\nissued by %s:%d (%s)\n", v.Lines[0].File, v.Lines[0].Line, v.Lines[0].Function)
 	}

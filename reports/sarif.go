@@ -21,8 +21,12 @@ type (
 		Runs    []sarifRun `json:"runs"`
 	}
 	sarifRun struct {
-		Tool    sarifTool     `json:"tool"`
-		Results []sarifResult `json:"results"`
+		Tool        sarifTool         `json:"tool"`
+		Invocations []sarifInvocation `json:"invocations"`
+		Results     []sarifResult     `json:"results"`
+	}
+	sarifInvocation struct {
+		Successful bool `json:"executionSuccessful"`
 	}
 	sarifTool struct {
 		Driver sarifDriver `json:"driver"`
@@ -107,10 +111,18 @@ const (
 func writeSARIF(out io.Writer, all report) error {
 	results := all.Results
 	run := sarifRun{
-		Tool:    sarifTool{sarifDriver{Name: "Fencepost", InformationURI: projectURL, Rules: []sarifRule{}}},
-		Results: []sarifResult{},
+		Tool:        sarifTool{sarifDriver{Name: "Fencepost", InformationURI: projectURL, Rules: []sarifRule{}}},
+		Invocations: []sarifInvocation{{Successful: VerdictOf(results).Outcome != CouldNotRun}},
+		Results:     []sarifResult{},
 	}
 	folders := foldersToRoot()
+	for i := range results {
+		if r := &results[i]; r.Inconclusive {
+			check := &Check{Name: "conclusive", Statement: "The check has run to its end, and has a verdict."}
+			v := &Violation{What: strings.TrimSpace(r.unfinished().text())}
+			run.Results = append(run.Results, sarifResultOf(r, check, v, run.rule(check), folders))
+		}
+	}
 	titles := map[int]string{} // by rank
 	for _, cause := range causesOf(results) {
 		titles[cause.Rank] = cause.Title

@@ -26,6 +26,8 @@ import (
 type Sweep struct {
 	// Mutant is planted in the runs that Add gets.
 	Mutant Mutant
+	// Stop, once it is closed, makes WriteFiles leave out the remaining examples of crash windows.
+	Stop <-chan struct{}
 
 	mutex     sync.Mutex
 	windows   map[window]*crashes
@@ -49,7 +51,7 @@ type window struct {
 // crashes are the runs in which a process died in a window.
 type crashes struct {
 	runs, violated int
-	example        example // the simplest run, preferring those with a violation
+	example        *example // the simplest run, preferring those with a violation
 }
 
 // example is a run that can be replayed.
@@ -68,7 +70,7 @@ func (s *Sweep) Add(outcome *explore.Outcome) { s.AddOfMutant(outcome, s.Mutant)
 func (s *Sweep) AddOfMutant(outcome *explore.Outcome, mutant Mutant) {
 	covered := explore.NewCovered()
 	covered.Add(outcome.Journal)
-	current := example{run: *outcome.Run, mutant: mutant, violated: len(outcome.Violations) > 0, steps: outcome.Journal.Steps()}
+	current := &example{run: *outcome.Run, mutant: mutant, violated: len(outcome.Violations) > 0, steps: outcome.Journal.Steps()}
 	if current.run.StoredHash == "" { // it can be run again
 		current.run.Journal, current.run.Deviations = nil, nil
 	}
@@ -82,8 +84,8 @@ func (s *Sweep) AddOfMutant(outcome *explore.Outcome, mutant Mutant) {
 	s.covered.Merge(covered)
 	if recovers {
 		s.recovered = append(s.recovered, took)
-		if s.slowest == nil || took > s.slowest.took || took == s.slowest.took && current.simpler(*s.slowest) {
-			s.slowest = &current
+		if s.slowest == nil || took > s.slowest.took || took == s.slowest.took && current.simpler(s.slowest) {
+			s.slowest = current
 		}
 	}
 	for _, hit := range windowsOf(outcome) {
@@ -103,7 +105,7 @@ func (s *Sweep) AddOfMutant(outcome *explore.Outcome, mutant Mutant) {
 }
 
 // simpler is a total order, so the chosen example does not depend on the order of the runs.
-func (e example) simpler(other example) bool {
+func (e *example) simpler(other *example) bool {
 	if e.violated != other.violated {
 		return e.violated
 	}
@@ -215,26 +217,62 @@ func (s *Sweep) overview(folder string, results []Result) (*overview, error) {
 	if s.covered == nil {
 		return o, nil
 	}
-	var pages []func() error
-	addPage := func(name string, e example) string {
-		pages = append(pages, func() error { return e.write(folder, name) })
-		return name
-	}
-	o.Rows = s.rows(addPage)
+	pages, err := s.writeExamples(folder)
+	o.Rows = s.rows(pages)
 	o.Recovery = s.recovery()
 	if s.slowest != nil {
-		o.Slowest, o.SlowestPage = page.FormatDuration(s.slowest.took), addPage("slowest.html", *s.slowest)
+		o.Slowest, o.SlowestPage = page.FormatDuration(s.slowest.took), pages[s.slowest]
 	}
 	for _, b := range explore.Branches {
 		o.Branches = append(o.Branches, coverageRow{Name: b.Name, What: b.What, Times: s.covered.Branches[b.Name]})
 	}
 	searched := slices.ContainsFunc(results, func(r Result) bool { return r.Kind == "explore" })
 	o.Struck = s.faultCoverage(searched)
-	return o, explore.Each(len(pages), func(i int) error { return pages[i]() })
+	return o, err
+}
+
+// writeExamples returns the page of each example that it has written. A run that is the example of
+// several windows has one page, which is named after the first.
+func (s *Sweep) writeExamples(folder string) (map[*example]string, error) {
+	pages := map[*example]string{}
+	var examples []*example
+	add := func(e *example, name string) {
+		if pages[e] == "" {
+			pages[e] = name
+			examples = append(examples, e)
+		}
+	}
+	for _, point := range crashPoints() {
+		for _, column := range columns {
+			column.cell.Point = point
+			if crashes := s.windows[column]; crashes != nil {
+				add(crashes.example, fmt.Sprintf("crash-%s-%s-%s.html", column.cell.Position, point, column.guarantee))
+			}
+		}
+	}
+	if s.slowest != nil {
+		add(s.slowest, "slowest.html")
+	}
+	isWritten := make([]bool, len(examples))
+	err := explore.Each(len(examples), func(i int) error {
+		select {
+		case <-s.Stop:
+			return nil
+		default:
+			isWritten[i] = true
+			return examples[i].write(folder, pages[examples[i]])
+		}
+	})
+	for i, e := range examples {
+		if !isWritten[i] {
+			delete(pages, e)
+		}
+	}
+	return pages, err
 }
 
 // write replays the run and writes its page.
-func (e example) write(folder, name string) error {
+func (e *example) write(folder, name string) error {
 	bug := e.mutant.Bug
 	run, err := e.withJournal(bug)
 	if err != nil {
@@ -248,14 +286,14 @@ func (e example) write(folder, name string) error {
 		}
 		run.Command = ReproduceFile(path, e.mutant.Name)
 	}
-	p := PageOf(run, bug, Checked(run, bug))
+	p := PageOf(run, bug, checked(run, bug, false))
 	p.HasIndex = true
 	p.Mutant = e.mutant.Name
 	return writeFile(filepath.Join(folder, name), p.Write)
 }
 
 // save writes the run's inputs. A report has hundreds of examples, so it leaves out their journals.
-func (e example) save(path string, run *scenarios.Run) error {
+func (e *example) save(path string, run *scenarios.Run) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
 		return err
 	}
@@ -286,16 +324,20 @@ type matrixCell struct {
 	Impossible     bool // there is no such window
 }
 
-// rows returns a row for each injection point at which a process died.
-func (s *Sweep) rows(addPage func(string, example) string) (rows []matrixRow) {
-	cells := explore.Cells()
-	var points []string
-	for _, cell := range cells {
+// crashPoints lists the injection points that have a crash window.
+func crashPoints() (points []string) {
+	for _, cell := range explore.Cells() {
 		if !slices.Contains(points, cell.Point) {
 			points = append(points, cell.Point)
 		}
 	}
-	for _, point := range points {
+	return points
+}
+
+// rows returns a row for each injection point at which a process died.
+func (s *Sweep) rows(pages map[*example]string) (rows []matrixRow) {
+	cells := explore.Cells()
+	for _, point := range crashPoints() {
 		row, hit := matrixRow{Point: point}, false
 		for _, column := range columns {
 			column.cell.Point = point
@@ -303,7 +345,7 @@ func (s *Sweep) rows(addPage func(string, example) string) (rows []matrixRow) {
 			if crashes := s.windows[column]; crashes != nil {
 				hit = true
 				one.Runs, one.Violated = crashes.runs, crashes.violated
-				one.Page = addPage(fmt.Sprintf("crash-%s-%s-%s.html", column.cell.Position, point, column.guarantee), crashes.example)
+				one.Page = pages[crashes.example]
 			}
 			row.Cells = append(row.Cells, one)
 		}
@@ -383,7 +425,7 @@ func (s *Sweep) faultCoverage(searched bool) (all []coverageRow) {
 	return all
 }
 
-func (e example) withJournal(bug scenarios.Bug) (*scenarios.Run, error) {
+func (e *example) withJournal(bug scenarios.Bug) (*scenarios.Run, error) {
 	if e.run.Journal != nil {
 		return &e.run, nil
 	}

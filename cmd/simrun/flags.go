@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -96,7 +95,7 @@ func (f flagSet) toggle(value *bool, name, usage string) {
 
 func (f flagSet) json(value *bool) { f.toggle(value, "json", "print the result as JSON") }
 
-// report defines --report. The command creates the folder first, to fail before a long run.
+// report defines --report. The command writes to the folder first, to fail before a long run.
 func (f flagSet) report(folder *string) {
 	const usage = "write HTML, JUnit, SARIF, JSON, CSV and Markdown reports"
 	f.custom("report", "DIR", "", usage, func(path string) error {
@@ -107,12 +106,7 @@ func (f flagSet) report(folder *string) {
 	})
 	run := f.RunE
 	f.RunE = func(cmd *cobra.Command, args []string) error {
-		if *folder != "" {
-			if err := os.MkdirAll(*folder, 0o777); err != nil {
-				return fmt.Errorf("--report %s: %w", *folder, err)
-			}
-		}
-		return run(cmd, args)
+		return withReport(cmd, *folder, func() error { return run(cmd, args) })
 	}
 }
 

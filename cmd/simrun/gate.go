@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -69,6 +70,13 @@ func (o *gateOptions) run(cmd *cobra.Command, args []string) error {
 		_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s is written. Review it, then run: %s\n", path, shell.Simrun("gate", path))
 		return err
 	}
+	if o.report != "" { // its flag looks after the folder
+		return o.check(ctx, cmd, path)
+	}
+	return withReport(cmd, gate.ReportFolder(path), func() error { return o.check(ctx, cmd, path) })
+}
+
+func (o *gateOptions) check(ctx context.Context, cmd *cobra.Command, path string) error {
 	g, err := gate.Read(path, gateCommands)
 	if err != nil {
 		return err

@@ -1,12 +1,16 @@
 package main
 
 import (
+	"context"
 	"html"
+	"io"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/reports"
 )
 
 var (
@@ -83,6 +87,41 @@ func wantPageLeadsWithItsViolation(t *testing.T, saved string) {
 	verdict := verdictOfPage.FindStringSubmatch(readFile(t, filepath.Join(report, "index.html")))
 	if verdict == nil || !strings.Contains(verdict[1], id+" ") {
 		t.Errorf("%s was saved for %s, and its page says %q", name, id, verdict)
+	}
+}
+
+func TestEachCardOfSavedRunsOpensThePageOfItsInvariant(t *testing.T) {
+	t.Parallel()
+	saved, report := t.TempDir(), t.TempDir()
+	simrun("explore", "--mutant", "claim-takes-locked", "--runs", "12", "--save", saved)
+	simrun("report", saved, "--to", report)
+	cards := regexp.MustCompile(`(?s)<h3>(I\d+) .*?class="button" href="([^"]+)"`).FindAllStringSubmatch(readFile(t, filepath.Join(report, "index.html")), -1)
+	for _, card := range cards {
+		verdict := verdictOfPage.FindStringSubmatch(readFile(t, filepath.Join(report, card[2])))
+		if verdict == nil || !strings.Contains(verdict[1], card[1]+" ") {
+			t.Errorf("the card of %s opens %s, which says %q", card[1], card[2], verdict)
+		}
+	}
+	if len(cards) == 0 {
+		t.Error("the index has no card")
+	}
+}
+
+func TestAnInterruptedSearchIsNoPassAndWritesNoExamples(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	search, err := parseExplore([]string{"--runs", "100000", "--save", t.TempDir(), "--report", folder})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	if holds, err := search.Run(ctx, io.Discard, io.Discard); holds || err != nil {
+		t.Fatal(holds, err)
+	}
+	wantVerdict(t, folder, reports.Failed, "it was interrupted")
+	if pages := pagesIn(folder); len(pages) > 0 {
+		t.Errorf("it has written %v", pages)
 	}
 }
 

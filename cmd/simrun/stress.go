@@ -19,6 +19,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	core "github.com/fencepost-sim/fencepost/internal/stress"
+	"github.com/fencepost-sim/fencepost/reports"
 )
 
 type stressOptions struct {
@@ -241,19 +242,21 @@ func (o stressOutput) printer(cmd *cobra.Command, report string) stress.Printer 
 // verdict.
 func (o stressOutput) conclude(cmd *cobra.Command, printer stress.Printer, outcome *stress.Outcome, report, patches string, searched error) error {
 	err := errors.Join(searched, outcome.WriteFiles(report, patches))
-	if report != "" {
-		findings := campaign.Findings{Results: outcome.Results()}
-		var files strings.Builder
-		err = errors.Join(err, findings.Write(report), campaign.PrintReportFiles(&files, report))
-		printer.Tell(files.String())
-	}
-	err = errors.Join(err, printer.End(outcome))
 	if broken := outcome.Broken(); broken != nil && len(outcome.Packages) == 1 {
 		err = cmp.Or(err, broken)
 	} else if broken != nil {
 		err = cmp.Or(err, errors.New("a package does not build"))
 	}
-	return verdict(!outcome.Fails(), err)
+	if report != "" {
+		results := outcome.Results()
+		if err != nil {
+			results = append(results, outcome.ErrorResult(err))
+		}
+		var files strings.Builder
+		err = errors.Join(err, reports.WriteFiles(report, results), campaign.PrintReportFiles(&files, report))
+		printer.Tell(files.String())
+	}
+	return verdict(!outcome.Fails(), errors.Join(err, printer.End(outcome)))
 }
 
 // mergeStress implements simrun merge for the shards of stress.

@@ -78,6 +78,10 @@ func (r *Report) Write(dir string) error {
 	}
 	for _, p := range r.Pages {
 		p.page.Result.Remarks = result.Remarks
+		if p.file == "index.html" { // the run may have become inconclusive after its page was made
+			p.page.Result.Skipped = result.Skipped
+			p.page.Result.Inconclusive = result.Inconclusive
+		}
 	}
 	return WritePages(dir, r.Pages)
 }

@@ -223,7 +223,7 @@ func (s *singles) finish() []*Report {
 		s.inconclusive("no fault was injected")
 	}
 	fmt.Fprintf(s.out, "%d single faults were injected. %d of %d runs failed.\n\n", injected, s.Result.Failed, s.Result.Runs)
-	s.Result.Failed = 0 // the rows count them
+	s.Result.IsTally = true // the rows have the violations
 	return append([]*Report{s.Report}, s.rows()...)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Assumptions lists what a pass takes for granted of the providers.
@@ -41,7 +42,9 @@ func (s *Study) Scope() (sentences []string) {
 		list("left out, because of --ignore", service.Ignored.Names())
 	}
 	if s.hasLease() {
-		sentences = append(sentences, fmt.Sprintf("the queue hands a dead worker's job on within %v", s.Queue().Lease))
+		control, _ := s.control() // other runs can take longer, as by a poll
+		sentences = append(sentences, fmt.Sprintf("in the run that measured the lease, the queue handed a dead worker's job on after %v",
+			control.Takeover.Round(time.Millisecond)))
 	}
 	return sentences
 }

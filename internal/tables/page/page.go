@@ -50,7 +50,9 @@ type Protocol struct {
 	// InvariantID is the short name of the violated invariant, such as I3.
 	InvariantID, Explanation string
 	Headline, Lede, Window   string
-	Account                  *Account
+	// Verdict, if set, replaces the count of the checks that hold, for a run that proves nothing.
+	Verdict string
+	Account *Account
 }
 
 // Account leads the page of a run that holds.
@@ -264,6 +266,7 @@ func (p *Page) summarize(d *pageData, callers *finding.Callers, names Names, sen
 	if vacuous > 0 {
 		d.Verdict = fmt.Sprintf("%d checks hold, %d had nothing to judge", len(d.Checks)-vacuous, vacuous)
 	}
+	d.Verdict = cmp.Or(p.Verdict, d.Verdict)
 	if violated > 0 {
 		d.Verdict = "Not as expected"
 		d.Headline, d.Also = SentenceOf(d.Also[0].Text), d.Also[1:]

@@ -60,7 +60,7 @@ func (r *searchResult) minimumExercise(minimums map[string]int) reports.Check {
 		}
 	}
 	if len(short) > 0 {
-		check.Violations = []reports.Violation{{What: strings.Join(short, "; ")}}
+		check.Violations = []reports.Violation{{What: strings.Join(short, "; "), Fix: "Raise the search's runs, or lower exercised."}}
 	}
 	return check
 }

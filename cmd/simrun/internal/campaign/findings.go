@@ -58,9 +58,11 @@ func (f *Findings) AddSearch(ctx context.Context, x *Search, minimums Minimums, 
 	return nil
 }
 
-// Write writes all reports into the folder.
-func (f *Findings) Write(folder string) error {
-	found, err := saveShrunk(folder, f.failures)
+// Write writes all reports into the folder. Once ctx is done, it no longer shrinks failures or
+// writes examples.
+func (f *Findings) Write(ctx context.Context, folder string) error {
+	f.seen.Stop = ctx.Done()
+	found, err := saveShrunk(folder, f.failures, func() bool { return ctx.Err() != nil })
 	if err != nil {
 		return err
 	}
@@ -71,7 +73,7 @@ func (r *Scenario) writeReport(tally *variantTally) error {
 	if r.Report == "" {
 		return nil
 	}
-	found, err := saveShrunk(r.Report, tally.failures)
+	found, err := saveShrunk(r.Report, tally.failures, func() bool { return false })
 	if err != nil {
 		return err
 	}
@@ -79,9 +81,9 @@ func (r *Scenario) writeReport(tally *variantTally) error {
 }
 
 // saveShrunk puts the failures of scenarios beside their report.
-func saveShrunk(folder string, failures []explore.Failure) (found []reports.Found, err error) {
+func saveShrunk(folder string, failures []explore.Failure, isStopped func() bool) (found []reports.Found, err error) {
 	known := engineSearch(func() ([]explore.Failure, error) { return failures, nil })
-	records, err := known.run(runFolder{path: folder, prefix: func(finding.Violation) string { return "found" }})
+	records, err := known.run(runFolder{path: folder, prefix: func(finding.Violation) string { return "found" }}, isStopped)
 	for _, record := range records {
 		found = append(found, reports.Found{Failure: explore.FailureOf(record.Failure), Reproduce: reports.ReproduceFile(record.Kept, "")})
 	}

@@ -48,14 +48,20 @@ func distinct(failures []explore.Failure) []explore.Failure {
 	return first
 }
 
-// run returns the shrunk failures, each of which has been saved.
-func (find engineSearch) run(keeper runFolder) ([]runner.Explained, error) {
+// run returns the shrunk failures, each of which has been saved. Those that are left once
+// isStopped holds are saved as they were found.
+func (find engineSearch) run(keeper runFolder, isStopped func() bool) ([]runner.Explained, error) {
 	r := runner.Runner{
 		Search:   find,
 		SkipKept: true,
 		// The engine's shrinking is bounded by runs and not by time, so its result is reproducible.
-		Shrink: func(f *finding.Failure, _ time.Duration) *finding.Failure { return f.Shrink() },
-		Keep:   keeper,
+		Shrink: func(f *finding.Failure, _ time.Duration) *finding.Failure {
+			if isStopped() {
+				return f
+			}
+			return f.Shrink()
+		},
+		Keep: keeper,
 	}
 	result, err := r.Run()
 	for _, record := range result.Records {

@@ -65,7 +65,7 @@ func ReportSaved(folders []string, to string, mutant *mutants.Mutant, out io.Wri
 		name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 		saved, err := openRun(path, mutant)
 		if err != nil {
-			results = append(results, reports.Result{Kind: "run", Name: name, Skipped: err.Error()})
+			results = append(results, reports.Result{Kind: "run", Name: name, Skipped: err.Error(), Inconclusive: true})
 			continue
 		}
 		run, bug := saved.shown, BugOf(saved.mutant)
@@ -75,6 +75,7 @@ func ReportSaved(folders []string, to string, mutant *mutants.Mutant, out io.Wri
 		page := reports.PageOf(run, bug, result)
 		page.LeadWith(saved.file.Violation)
 		page.HasIndex = true
+		linkLead(&result, page)
 		page.Mutant = reported(saved.mutant).Name
 		planted[page.Mutant] = true
 		if err := writeFile(filepath.Join(to, result.Page), page.Write); err != nil {
@@ -90,13 +91,22 @@ func ReportSaved(folders []string, to string, mutant *mutants.Mutant, out io.Wri
 	if err := seen.WriteFiles(to, results, nil); err != nil {
 		return false, err
 	}
-	holds = true
 	for i := range results {
-		status := results[i].Status()
-		holds = holds && status == reports.Holds
-		fmt.Fprintf(out, "%-9s %s\n", status, strings.TrimSuffix(results[i].Name+": "+results[i].Skipped, ": "))
+		fmt.Fprintf(out, "%-9s %s\n", results[i].Status(), strings.TrimSuffix(results[i].Name+": "+results[i].Skipped, ": "))
 	}
-	return holds, PrintReportFiles(out, to)
+	return reports.VerdictOf(results).Outcome == reports.Passed, PrintReportFiles(out, to)
+}
+
+// linkLead gives the result's page to the violations of the check with which it leads.
+func linkLead(result *reports.Result, page *reports.Page) {
+	for _, check := range result.Checks {
+		if page.Failure == nil || check.Title() != page.Failure.Violation.Property {
+			continue
+		}
+		for i := range check.Violations {
+			check.Violations[i].Page = result.Page
+		}
+	}
 }
 
 // savedRuns finds the replay files in the folders, by their header.

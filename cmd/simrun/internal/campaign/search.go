@@ -98,13 +98,15 @@ func (x *Search) search(ctx context.Context, stderr io.Writer) (*searchResult, e
 	}
 	defer bar.Clear()
 	var result *searchResult
+	// The signal that ends a search asks for its failures. One that comes later ends the shrinking.
+	isStopped := func() bool { return ctx.Err() != nil && !result.Interrupted }
 	records, err := engineSearch(func() (_ []explore.Failure, err error) {
 		if result, err = x.runStrategy(ctx); err != nil || x.Shard.Of > 0 {
 			return nil, err // merge shrinks the failures of a shard
 		}
 		bar.Say("shrinking failures")
 		return result.failures, nil
-	}).run(runFolder{x.Save, savedPrefix, x.Mutant})
+	}).run(runFolder{x.Save, savedPrefix, x.Mutant}, isStopped)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +152,7 @@ func (x *Search) runStrategy(ctx context.Context) (*searchResult, error) {
 // Run runs the search and prints the result.
 func (x *Search) Run(ctx context.Context, out, stderr io.Writer) (holds bool, err error) {
 	if x.Report != "" {
-		x.seen = &reports.Sweep{Mutant: reported(x.Mutant)}
+		x.seen = &reports.Sweep{Mutant: reported(x.Mutant), Stop: ctx.Done()}
 	}
 	result, err := x.search(ctx, stderr)
 	if err != nil {

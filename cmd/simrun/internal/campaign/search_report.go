@@ -41,7 +41,10 @@ func (x *Search) result(result *searchResult) (searched reports.Result, found []
 			check.Runs = new(result.Exercised[check.ID])
 		}
 	}
-	if note := result.note(); note != "" {
+	if result.Interrupted {
+		searched.Skipped = result.note()
+		searched.Inconclusive = true
+	} else if note := result.note(); note != "" {
 		searched.Note = sentence(note)
 	}
 	if verdict := result.mutantVerdict(); verdict != "" {
@@ -64,7 +67,10 @@ func (r *searchResult) coverageCheck() reports.Check {
 		Violations: []reports.Violation{},
 	}
 	if r.CoverageFailed {
-		check.Violations = append(check.Violations, reports.Violation{What: strings.Join(r.Summary, "; ")})
+		check.Violations = append(check.Violations, reports.Violation{
+			What: strings.Join(r.Summary, "; "),
+			Fix:  "Give the search a workload that reaches each injection point that it names, or remove a step that the engine no longer has.",
+		})
 	}
 	return check
 }
@@ -79,7 +85,9 @@ func (r *searchResult) minimumCoverage(percent float64) reports.Check {
 	}
 	if all := len(points); float64(reached*100) < percent*float64(all) {
 		what := fmt.Sprintf("%d of %d injection points were reached (%d %%); required: %g %%", reached, all, reached*100/all, percent)
-		check.Violations = append(check.Violations, reports.Violation{What: what})
+		check.Violations = append(check.Violations, reports.Violation{
+			What: what, Fix: "Raise the search's runs, use the strategy places, which aims at every injection point, or lower coverage.",
+		})
 	}
 	return check
 }

@@ -35,7 +35,7 @@ func TestCrashTablesReachTheTerminalAndTheSummary(t *testing.T) {
 	}
 	folder := t.TempDir()
 	findings := campaign.Findings{Results: tested.results}
-	if err := findings.Write(folder); err != nil {
+	if err := findings.Write(t.Context(), folder); err != nil {
 		t.Fatal(err)
 	}
 	if index, err := os.ReadFile(filepath.Join(folder, "index.html")); !strings.Contains(string(index), `href="table.html"`) {

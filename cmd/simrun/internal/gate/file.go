@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,6 +67,21 @@ func Read(path string, commands Commands) (*Gate, error) {
 	}
 	return r.Gate, nil
 }
+
+// ReportFolder returns the folder that a gate file names for its reports, or "". It reads only as
+// much as it must, so that the reports can also tell of an error in the file.
+func ReportFolder(path string) string {
+	text, _ := textfile.Read(path, textfile.Config) // Read reports the error
+	for _, part := range []string{text, reportLine.FindString(text)} {
+		var file struct{ Report string }
+		if yaml.Unmarshal([]byte(strings.ReplaceAll(part, "\u00a0", " ")), &file) == nil {
+			return file.Report
+		}
+	}
+	return ""
+}
+
+var reportLine = regexp.MustCompile(`(?m)^report:.*`)
 
 type reader struct {
 	*Gate

@@ -45,11 +45,15 @@ type stage struct {
 
 type step func(context.Context) error
 
-// Run runs all stages, also after one has failed.
+// Run runs all stages, also after one has failed or could not run. It returns the verdict that its
+// reports have: an error if a stage could not run.
 func (g *Gate) Run(ctx context.Context, out, stderr io.Writer) (passed bool, err error) {
 	g.stderr = stderr
-	if err := g.runStages(ctx, out); err != nil {
-		return false, errors.Join(err, g.writeUnfinished(err))
+	for _, stage := range g.stages {
+		err = errors.Join(err, g.runStage(ctx, stage, out))
+		if errors.Is(err, errInterrupted) {
+			break
+		}
 	}
 	if g.Strict {
 		strict := strictness(g.findings.Results)
@@ -58,57 +62,58 @@ func (g *Gate) Run(ctx context.Context, out, stderr io.Writer) (passed bool, err
 		printStage(out, "strict", []reports.Result{strict}, 0)
 	}
 	if g.Report != "" {
-		err = errors.Join(g.findings.Write(g.Report), chaos.WritePages(g.Report, g.pages),
+		err = errors.Join(err, g.findings.Write(ctx, g.Report), chaos.WritePages(g.Report, g.pages),
 			campaign.PrintReportFiles(out, g.Report))
 	}
 	for _, path := range g.kept {
 		fmt.Fprintf(out, "kept      %s: commit it, and it is tried first from now on\n", path)
 	}
-	switch results := g.findings.Results; {
-	case slices.ContainsFunc(results, func(r reports.Result) bool { return r.Fails() }):
+	outcome := reports.VerdictOf(g.findings.Results).Outcome
+	switch {
+	case err != nil:
+		fmt.Fprintln(out, "\nGATE FAILED: it could not run to its end.")
+	case outcome != reports.Passed:
 		fmt.Fprintln(out, "\nGATE FAILED: see the lines with FAIL.")
-		return false, err
-	case slices.ContainsFunc(results, func(r reports.Result) bool { return r.Skipped != "" }):
+	case slices.ContainsFunc(g.findings.Results, func(r reports.Result) bool { return r.Skipped != "" }):
 		fmt.Fprintln(out, "\nGATE PASSED: no check failed. The lines with SKIP are known failures, or were not fully checked.")
 	default:
 		fmt.Fprintln(out, "\nGATE PASSED: all checks passed.")
 	}
-	return true, err
+	return outcome == reports.Passed, err
 }
 
-// writeUnfinished writes the results so far, with one that says why the gate has not finished.
-func (g *Gate) writeUnfinished(cause error) error {
-	if g.Report == "" || len(g.findings.Results) == 0 {
-		return nil
+// runStage adds the results of a stage. An error becomes one of them, and is returned too.
+func (g *Gate) runStage(ctx context.Context, stage stage, out io.Writer) (all error) {
+	began, before := time.Now(), len(g.findings.Results)
+	for _, step := range stage.steps {
+		err := step(ctx)
+		if ctx.Err() != nil {
+			err = errInterrupted
+		}
+		if err != nil {
+			g.addError(stage, err)
+			all = errors.Join(all, fmt.Errorf("%s: %w", stage.name, err))
+		}
+		if errors.Is(err, errInterrupted) {
+			break
+		}
 	}
-	why, _, _ := strings.Cut(cause.Error(), "\n")
-	g.findings.Results = append(g.findings.Results, reports.Result{Kind: "gate", Name: "the remaining checks", Skipped: redact.Text(why)})
-	return errors.Join(g.findings.Write(g.Report), chaos.WritePages(g.Report, g.pages))
+	for i := before; i < len(g.findings.Results); i++ {
+		g.findings.Results[i].Origin = reports.Location{File: g.path, Line: stage.line}
+	}
+	printStage(out, stage.name, g.findings.Results[before:], time.Since(began))
+	return all
 }
 
-func (g *Gate) runStages(ctx context.Context, out io.Writer) (err error) {
-	if g.Report != "" {
-		record, removeErr := replacePages(g.Report)
-		if removeErr != nil {
-			return removeErr
-		}
-		defer func() { err = errors.Join(err, record()) }()
+var errInterrupted = errors.New("interrupted, so the remaining checks have not run")
+
+func (g *Gate) addError(stage stage, err error) {
+	result := reports.ErrorResult("section", stage.name, redact.Text(err.Error()), shell.Simrun("gate", g.path))
+	result.Advice = fmt.Sprintf("Fix the cause of this error, or the section in line %d of %s, and run the gate again.", stage.line, g.path)
+	if errors.Is(err, errInterrupted) {
+		result.Advice = "If a time limit has ended the job, raise that limit, or lower the budgets in " + g.path + "."
 	}
-	for _, stage := range g.stages {
-		began, before := time.Now(), len(g.findings.Results)
-		for _, step := range stage.steps {
-			if err := step(ctx); ctx.Err() != nil {
-				return errors.New("interrupted")
-			} else if err != nil {
-				return fmt.Errorf("%s: %w", stage.name, err)
-			}
-		}
-		for i := before; i < len(g.findings.Results); i++ {
-			g.findings.Results[i].Origin = reports.Location{File: g.path, Line: stage.line}
-		}
-		printStage(out, stage.name, g.findings.Results[before:], time.Since(began))
-	}
-	return nil
+	g.findings.Results = append(g.findings.Results, result)
 }
 
 func printStage(out io.Writer, name string, results []reports.Result, took time.Duration) {
@@ -121,7 +126,10 @@ func describeStage(out io.Writer, name string, results []reports.Result, took ti
 	tests := name == "tests"
 	fmt.Fprintf(out, "%-10s %s, %.1f s\n", name, count(tests, results), took.Seconds())
 	for _, result := range results {
-		if result.Skipped != "" && result.Fails() {
+		if result.IsError { // the command ends with the whole error
+			reason, _, _ := strings.Cut(result.Skipped, "\n")
+			fmt.Fprintf(out, "  FAIL  could not run: %s\n", reason)
+		} else if result.Skipped != "" && result.Fails() {
 			fmt.Fprintf(out, "  FAIL  %s: %s\n", result.Name, result.Skipped)
 		} else if result.Skipped != "" {
 			fmt.Fprintf(out, "  SKIP  %s: %s\n", result.Name, result.Skipped)
@@ -148,6 +156,8 @@ func describeStage(out io.Writer, name string, results []reports.Result, took ti
 					for line := range strings.Lines(violation.Story) {
 						fmt.Fprint(out, "        ", line)
 					}
+				} else if violation.Fix != "" {
+					fmt.Fprintf(out, "        fix       %s\n", violation.Fix)
 				}
 				if line := cmp.Or(violation.Reproduce, result.Reproduce); line != "" {
 					fmt.Fprintf(out, "        reproduce %s\n", line)
@@ -169,7 +179,7 @@ func count(tests bool, results []reports.Result) string {
 		case results[i].Skipped != "" && !results[i].Fails():
 			skipped++
 			all++
-		case tests:
+		case tests && !results[i].Inconclusive:
 			all += len(results[i].Checks)
 			for _, check := range results[i].Checks {
 				failed += min(1, len(check.Violations))

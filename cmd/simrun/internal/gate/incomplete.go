@@ -19,7 +19,7 @@ func strictness(results []reports.Result) reports.Result {
 	check := reports.Check{Name: "nothing is incomplete"}
 	if len(names) > 0 {
 		what := fmt.Sprintf("%d incomplete or skipped: %s", len(names), strings.Join(names, ", "))
-		check.Violations = []reports.Violation{{What: what}}
+		check.Violations = []reports.Violation{{What: what, Fix: "Remove the reason of each, or run the gate without strict."}}
 	}
 	return reports.Result{Kind: "section", Name: "strict", Checks: []reports.Check{check}}
 }

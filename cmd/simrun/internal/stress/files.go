@@ -44,6 +44,9 @@ func openFolder(path string) *outputFolder {
 	return f
 }
 
+// RemoveFiles removes what the last search has written into the folder, unless it was changed.
+func RemoveFiles(folder string) error { return openFolder(folder).close() }
+
 func hashOf(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
 
 // write returns the path of the file.

@@ -43,6 +43,11 @@ func (o *Outcome) Results() []reports.Result {
 	return append(results, o.overallResults()...)
 }
 
+// ErrorResult is the result for an error that leaves the search without a verdict.
+func (o *Outcome) ErrorResult(err error) reports.Result {
+	return reports.ErrorResult(resultKind, "the search", o.Folders.strip(redact.Text(err.Error())), "")
+}
+
 // overallResults has what concerns the whole search, and no single test.
 func (o *Outcome) overallResults() []reports.Result {
 	var results []reports.Result
