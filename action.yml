@@ -31,8 +31,8 @@ inputs:
 runs:
   using: composite
   steps:
-    # A module that requires Fencepost has pinned its simrun. Any other project, with or without Go,
-    # gets that of the action. So does stress, which needs the Go release of Fencepost.
+    # A module that requires Fencepost gets the simrun of that version. Any other project, with or
+    # without Go, gets that of the action. So does stress, which needs the Go release of Fencepost.
     - name: Choose the module
       id: module
       shell: bash
@@ -138,18 +138,27 @@ runs:
           # The simrun of an earlier release has no such flag, and ignores the variable.
           export FENCEPOST_DEPLOYED_FROM=$DEPLOYED_FROM
         fi
+        simrun=github.com/fencepost-sim/fencepost/cmd/simrun
         if [ "$PINNED" = false ]; then
           go -C "$GITHUB_ACTION_PATH" build -o "$RUNNER_TEMP/simrun" ./cmd/simrun
-          "$RUNNER_TEMP/simrun" gate "$FILE" --report "$REPORT"
-        else
-          go run github.com/fencepost-sim/fencepost/cmd/simrun gate "$FILE" --report "$REPORT"
+        elif ! go build -o "$RUNNER_TEMP/simrun" $simrun 2> /dev/null; then
+          # Unless simrun is a tool of the module, go.sum lacks what only simrun needs. A copy gets it.
+          cp go.mod "$RUNNER_TEMP/simrun.mod"
+          if [ -f go.sum ]; then cp go.sum "$RUNNER_TEMP/simrun.sum"; fi
+          GOWORK=off go build -mod=mod -modfile="$RUNNER_TEMP/simrun.mod" -o "$RUNNER_TEMP/simrun" $simrun
         fi
+        "$RUNNER_TEMP/simrun" gate "$FILE" --report "$REPORT"
     - name: Summary
       if: always()
       shell: bash
       env:
         REPORT: ${{ inputs.report }}
-      run: cat "$REPORT/summary.md" >> "$GITHUB_STEP_SUMMARY"
+      run: |
+        if [ -f "$REPORT/summary.md" ]; then
+          cat "$REPORT/summary.md"
+        else
+          echo "## Fencepost: ❌ failed before it could write a report. The job's log has the cause."
+        fi >> "$GITHUB_STEP_SUMMARY"
     - uses: actions/upload-artifact@v7
       if: always()
       with:

@@ -94,34 +94,75 @@ func TestTheActionGivesTheBaseOnlyToTestsThatDeploy(t *testing.T) {
 	const withTest = `
 echo "$TEXT" > src/a_test.go && git -C src add .
 DEPLOYED_FROM=${DEPLOYED_FROM/base.sha/$BASE_SHA}
-go() { echo "from $(git log -1 --format=%s "${FENCEPOST_DEPLOYED_FROM:-HEAD}")"; }
+go() { printf '#!/bin/sh\necho "from $(git log -1 --format=%%s "${FENCEPOST_DEPLOYED_FROM:-HEAD}")"' > "$RUNNER_TEMP/simrun" && chmod +x "$RUNNER_TEMP/simrun"; }
 `
 	for _, c := range []struct{ text, from, want string }{
 		{"DeployedFrom", "base.sha", "parent"}, {"DeployedFrom", "v1", "release"}, {"DeployedFrom", "", "merge"}, {"", "base.sha", "merge"},
 	} {
 		command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", mergedPullRequest+withTest+script(t, "Check"))
 		command.Dir = t.TempDir()
-		command.Env = append(command.Environ(), "GITHUB_REF=refs/pull/1/merge", "DEPLOYED_FROM="+c.from, "TEXT="+c.text, "DIRECTORY=src", "REPORT=report")
+		command.Env = append(command.Environ(), "RUNNER_TEMP="+t.TempDir(), "GITHUB_REF=refs/pull/1/merge",
+			"DEPLOYED_FROM="+c.from, "TEXT="+c.text, "DIRECTORY=src", "REPORT=report")
 		if out, err := command.CombinedOutput(); err != nil || !strings.Contains(string(out), "from "+c.want+"\n") {
 			t.Errorf("%+v: %v:\n%s", c, err, out)
 		}
 	}
 }
 
-func TestTheActionRunsTheGateOfAProjectWithoutGo(t *testing.T) {
+// goProject makes a module that uses the queue, with the tools in $TOOLS.
+const goProject = `
+module=github.com/fencepost-sim/fencepost
+go mod init example.com/billing
+printf 'package main\n\nimport _ "%s/engine"\n\nfunc main() {}\n' $module > main.go
+go mod edit -require $module@v0.0.0 -replace "$module=$GITHUB_ACTION_PATH"
+for tool in $TOOLS; do go mod edit -tool $module/cmd/$tool; done
+go mod tidy
+`
+
+func TestTheGateRunsInEveryKindOfProject(t *testing.T) {
 	root, err := filepath.Abs("..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	const project = "echo 'scenarios: {names: no-faults}' > fencepost.yaml\n"
-	const outputs = ". \"$GITHUB_OUTPUT\" && test -f \"$file\" && PINNED=$pinned\n"
-	command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c",
-		project+script(t, "Choose the module")+outputs+script(t, "Check"))
+	var gitlab struct{ Fencepost struct{ Script []string } }
+	if text, err := os.ReadFile("gitlab-ci.yml"); err != nil || yaml.Unmarshal(text, &gitlab) != nil {
+		t.Fatal("gitlab-ci.yml cannot be read:", err)
+	}
+	jobs := map[string]string{
+		"GitHub": script(t, "Choose the module") + ". \"$GITHUB_OUTPUT\" && test -f \"$file\" && PINNED=$pinned\n" + script(t, "Check"),
+		// The checkout stands in for the latest release.
+		"GitLab": `go() { if [ "$1" = install ]; then command go -C "$GITHUB_ACTION_PATH" install "${2%@latest}"; else command go "$@"; fi; }` +
+			"\n" + strings.Join(gitlab.Fencepost.Script, "\n"),
+	}
+	const before = "echo 'scenarios: {names: no-faults}' > fencepost.yaml\nbefore=$(cat go.* 2> /dev/null || true)\n"
+	const after = "\ntest \"$before\" = \"$(cat go.* 2> /dev/null || true)\"\n"
+	for name, project := range map[string]string{
+		"without Go": "", "only the queue": goProject, "simtest": "TOOLS=simtest" + goProject, "simrun": "TOOLS=simrun" + goProject,
+	} {
+		for server, job := range jobs {
+			t.Run(name+"/"+server, func(t *testing.T) {
+				temporary := t.TempDir()
+				steps := project + before + job + after + script(t, "Summary") + `cat "$GITHUB_STEP_SUMMARY"`
+				command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", steps)
+				command.Dir = t.TempDir()
+				command.Env = append(command.Environ(), "GITHUB_ACTION_PATH="+root, "RUNNER_TEMP="+temporary, "TMPDIR="+temporary,
+					"GITHUB_OUTPUT="+filepath.Join(temporary, "output"), "GITHUB_STEP_SUMMARY="+filepath.Join(temporary, "summary"),
+					"PACKAGES=", "FILE=fencepost.yaml", "DIRECTORY=.", "REPORT=fencepost-report")
+				out, err := command.CombinedOutput()
+				if err != nil || !strings.Contains(string(out), "GATE PASSED") || !strings.Contains(string(out), "1 of 1 hold") {
+					t.Errorf("%v:\n%s", err, out)
+				}
+			})
+		}
+	}
+}
+
+func TestTheSummaryOfAJobWithoutAReportSaysThatItHasFailed(t *testing.T) {
+	command := exec.CommandContext(t.Context(), "bash", "-e", "-c", script(t, "Summary")+"cat summary")
 	command.Dir = t.TempDir()
-	command.Env = append(command.Environ(), "GITHUB_ACTION_PATH="+root, "RUNNER_TEMP="+t.TempDir(),
-		"GITHUB_OUTPUT="+filepath.Join(t.TempDir(), "output"), "PACKAGES=", "FILE=fencepost.yaml", "DIRECTORY=.", "REPORT=report")
-	if out, err := command.CombinedOutput(); err != nil || !strings.Contains(string(out), "GATE PASSED") {
-		t.Fatalf("%v:\n%s", err, out)
+	command.Env = append(command.Environ(), "REPORT=report", "GITHUB_STEP_SUMMARY=summary")
+	if out, err := command.CombinedOutput(); err != nil || !strings.Contains(string(out), "failed") {
+		t.Errorf("got %q, %v", out, err)
 	}
 }
 

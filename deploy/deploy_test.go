@@ -86,7 +86,7 @@ func TestGitLabJobRunsGateAndPublishesReport(t *testing.T) {
 		} `json:"fencepost"`
 	}
 	read(t, "gitlab-ci.yml", &file)
-	_, line, found := strings.Cut(file.Fencepost.Script[0], "/cmd/simrun ")
+	_, line, found := strings.Cut(file.Fencepost.Script[1], "/simrun ")
 	if !found || file.Fencepost.Artifacts.Reports["junit"] != file.Fencepost.Artifacts.Paths[0]+"/junit.xml" {
 		t.Errorf("%+v", file)
 	}
@@ -105,5 +105,24 @@ func TestKubernetesTestJobHasOneShardPerIndex(t *testing.T) {
 	want := fmt.Sprintf("$(%s)/%d", env[0].Name, *job.Spec.Completions)
 	if env[1].Name != "FENCEPOST_SHARD" || env[1].Value != want {
 		t.Errorf("%+v, want the shard %s", env[1], want)
+	}
+}
+
+func TestTheWorkflowsOfTheManualPassActionlint(t *testing.T) {
+	for _, page := range []string{"../docs/guide/ci.md", "../docs/engine/tutorial.md"} {
+		text, err := os.ReadFile(page)
+		_, workflow, ok := strings.Cut(string(text), "```yaml\n# .github/workflows/")
+		if err != nil || !ok {
+			t.Fatalf("%s has no workflow: %v", page, err)
+		}
+		workflow, _, _ = strings.Cut("# "+workflow, "```")
+		var output bytes.Buffer
+		linter, err := actionlint.NewLinter(&output, &actionlint.LinterOptions{Color: actionlint.ColorOptionKindNever})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if errors, err := linter.Lint(page, []byte(workflow), nil); err != nil || len(errors) > 0 {
+			t.Errorf("%v\n%s", err, &output)
+		}
 	}
 }
