@@ -8,7 +8,7 @@
 //		func(ctx context.Context, order engine.Event[Order]) error {
 //			return charge(ctx, order.ID, order.Data) // order.ID is the idempotency key
 //		})
-//	_, err = orders.Publish(ctx, eng, Order{Number: 1})
+//	_, err = orders.Publish(ctx, eng, Order{Number: 1}, engine.PublishOptions{Key: "order-1"})
 //	...
 //	err = eng.Close(ctx)
 //
@@ -66,6 +66,7 @@
 //
 // The manual is in the module's folder docs:
 //
+//   - docs/engine/recipes.md: charging once, delayed and nightly jobs, cancelling, rate limits.
 //   - docs/engine/README.md: orders, retries, retention, codecs and sizing.
 //   - docs/engine/operating.md: finding and fixing what is stuck.
 //   - docs/engine/timing.md: latency, late events and clocks.

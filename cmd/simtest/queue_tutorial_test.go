@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -31,9 +32,9 @@ func TestTheTutorialOfTheQueueCanBeTyped(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var service string
+	var service, fixed string
 	var output []byte
-	showsBug, isFixed := false, false
+	showsBug := false
 	for _, block := range documented.Blocks(t, "../../docs/engine/tutorial.md") {
 		switch {
 		case block.Language == "go" && service == "":
@@ -45,7 +46,14 @@ func TestTheTutorialOfTheQueueCanBeTyped(t *testing.T) {
 		case block.Language == "diff":
 			removed, added, _ := strings.Cut(strings.TrimPrefix(block.Text, "-"), "\n+")
 			write("main.go", strings.Replace(service, removed+"\n", added, 1))
-			showsBug, isFixed = false, true
+			alone := exec.Command("go", "tool", "simtest")
+			alone.Dir = folder
+			if output, _ := alone.CombinedOutput(); !strings.Contains(string(output), "1 order, 2 charges") {
+				t.Errorf("want a double charge with only\n%s\ngot\n%s", block.Text, output)
+			}
+			fixed = strings.Replace(cmp.Or(fixed, service), removed+"\n", added, 1)
+			write("main.go", fixed)
+			showsBug = false
 		case block.Language == "sh":
 			shell := exec.Command("sh", "-ec", local.Replace(block.Text))
 			shell.Dir = folder
@@ -57,7 +65,7 @@ func TestTheTutorialOfTheQueueCanBeTyped(t *testing.T) {
 			block.ExpectIn(t, string(output))
 		}
 	}
-	if !isFixed {
+	if fixed == "" {
 		t.Error("the page shows no fix")
 	}
 }

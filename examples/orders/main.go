@@ -8,6 +8,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"flag"
 	"fmt"
@@ -62,12 +63,20 @@ func run(ctx context.Context, out io.Writer, uri string, demo bool, count int) (
 		return err
 	}
 	defer func() { err = errors.Join(err, eng.Close(context.WithoutCancel(ctx))) }()
+	batch := rand.Text() // each run of the program numbers its orders from 1
 	for number := 1; number <= count; number++ {
-		if _, err := orders.Publish(ctx, eng, Order{number, number * 250}); err != nil {
+		if err := place(ctx, eng, batch, Order{number, number * 250}); err != nil {
 			return err
 		}
 	}
 	return charged.wait(ctx)
+}
+
+// place publishes an order. With its key, a call that is repeated after an error or a crash stores
+// no second event.
+func place(ctx context.Context, eng *engine.Engine, batch string, order Order) error {
+	_, err := orders.Publish(ctx, eng, order, engine.PublishOptions{Key: fmt.Sprint(batch, "/", order.Number)})
+	return err
 }
 
 // tally counts the charged orders. Delivery is at least once, so it ignores duplicates.

@@ -10,8 +10,6 @@ import (
 
 	"go.uber.org/goleak"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/simmongo"
@@ -77,7 +75,7 @@ func TestOrdersAreChargedOnceDespiteCrashes(t *testing.T) {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
 				eng, err := start(ctx, simmongo.EngineOptions(p, engine.Options{}), chargeWith(p.HTTPClient()))
 				if err == nil && name == "billing-1" && !published {
-					_, err = orders.Publish(ctx, eng, Order{Number: 1, Cents: 250})
+					err = place(ctx, eng, "test", Order{Number: 1, Cents: 250})
 					published = published || err == nil
 				}
 				if err == nil {
@@ -87,8 +85,8 @@ func TestOrdersAreChargedOnceDespiteCrashes(t *testing.T) {
 			})
 		}
 		w.Finally("every order is charged once", func() error {
-			if stored := len(simmongo.Documents[bson.D](w, "orionjs.pulse.events")); len(charged) != stored {
-				return fmt.Errorf("%d orders, %d charges", stored, len(charged))
+			if len(charged) != 1 {
+				return fmt.Errorf("1 order, %d charges", len(charged))
 			}
 			return nil
 		})

@@ -58,8 +58,8 @@ func shop(place placeFunc) func(w *simtest.World) {
 			return err
 		})
 		w.Finally("every order is shipped", func() error {
-			if orders := len(simmongo.Documents[bson.D](w, "orders")); len(shipped) != orders {
-				return fmt.Errorf("%d orders, %d shipped", orders, len(shipped))
+			if orders := len(simmongo.Documents[bson.D](w, "orders")); orders != 2 || len(shipped) != 2 {
+				return fmt.Errorf("of 2 orders, %d are stored and %d shipped", orders, len(shipped))
 			}
 			return nil
 		})

@@ -1,6 +1,7 @@
 // Package payment charges customers when orders are created. It shows how to make an effect in an
 // external system happen exactly once although the handler may run more than once: pass the event's
-// ID as the idempotency key.
+// ID as the idempotency key. The publisher gives each order a PublishOptions.Key, so that it has
+// one event.
 //
 // Its test runs the handler through every crash window. It also runs a faulty twin that uses a new
 // key for each attempt, and charges twice.

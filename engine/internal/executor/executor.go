@@ -13,8 +13,10 @@
 //
 // The protocol needs one claim, one outcome and one end of the delivery for each event. The rest
 // saves round trips. Each line says how many times higher the throughput of a backlog is with the
-// shortcut than without it, in the row of the benchmark in which it gains most. docs/figures.md has
-// the method. Delete a shortcut that stops gaining.
+// shortcut than without it, in the row of the benchmark in which it gains most. Each is from three
+// to five interleaved rounds of bench/run.sh, with 1, 4 and 64 workers. Delete a shortcut that
+// stops gaining. Workers do not claim ahead, since a crash would then use up the retries of events
+// that never ran.
 //
 // In an unordered topic:
 //
