@@ -49,7 +49,7 @@ func TestTheLinesOfTheREADMEDeliverAnOrder(t *testing.T) {
 		return charge(ctx, e.ID, e.Data) // an error is retried, with the same e.ID
 	})
 	check(err)
-	id, err := orders.Publish(ctx, eng, Order{Number: 1})
+	id, err := orders.Publish(ctx, eng, Order{Number: 1}, engine.PublishOptions{Key: "order-1"}) // safe to repeat
 	check(err)
 
 	select {

@@ -48,6 +48,7 @@ var notDrawn = map[string]string{
 	"operate.Filter.OrderingKey":         "it adds one equality to a query; the tests of package operate list a key in each state",
 	"operate.Filter.OrderingKeys":        "the same for several keys; the tests of the console and the command act on them",
 	"operate.Client.Standstill":          "it returns what Overview and Health read; the console's tests stop a replica",
+	"operate.Request.IfItFails":          "the invariants know no skip of a running attempt; the tests of package engine inject faults into it",
 	"operate.Request.Revision":           "it needs a second operator; the tests of package operate put one before each write",
 	"operate.Options.Store":              "the simulation supplies it",
 	"operate.Options.Host":               "the simulation supplies it",

@@ -74,8 +74,8 @@ var ofDailyUse = []Mutant{
 			Position: faults.Before, Occurrence: 1, Span: 20 * time.Second,
 		}},
 		Source: []Rewrite{{
-			`attempt.fence(), Pipeline: append(postpone,`,
-			`bson.D{is("_id", attempt.Attempt), isPending, is("lockToken", present)}, Pipeline: append(postpone,`,
+			`append(attempt.fence(), is(SkipRequest`,
+			`append(bson.D{is("_id", attempt.Attempt), isPending, is("lockToken", present)}, is(SkipRequest`,
 		}},
 	},
 	{
