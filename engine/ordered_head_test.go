@@ -173,3 +173,13 @@ func TestARolledBackLimitOfRetriesLetsNoOrderedTopicPass(t *testing.T) {
 		s.want("pending deliveries", s.count("deliveries", withStatus("pending")), 2)
 	})
 }
+
+func TestAHeadThatHasFailedForLongIsCalledHeldAtOnce(t *testing.T) {
+	simulateFor(t, 3*time.Hour, func(s *fixture) {
+		eng := s.engine(quietly("billing"))
+		s.subscribe(eng, unset, func(ctx context.Context, _ engine.Event[string]) error { return s.pause(ctx, time.Hour) })
+		s.publish(eng, "charge")
+		s.wait(90*time.Minute + 20*time.Second) // just after the third timeout
+		s.want("the cause in status", s.statusOf("billing").Cause, operate.HeldHead)
+	})
+}

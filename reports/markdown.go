@@ -91,9 +91,9 @@ func writeCauses(b *strings.Builder, results []Result) {
 	}
 	for _, u := range unfinishedOf(results) {
 		fmt.Fprintf(b, "**%s:** %s\n\n", escapeCell(u.Title), escapeCell(u.Reason))
-		block(u.Output)
 		fmt.Fprintf(b, "**What to do:** %s\n\n", escapeCell(u.Advice))
 		block(u.Reproduce)
+		block(u.Output)
 	}
 }
 

@@ -161,11 +161,11 @@ func overviewOf(all report) *overview {
 	case verdict.Outcome == CouldNotRun:
 		o.Status = Violated
 		o.Verdict = "Failed: it could not run"
-		o.Headline = page.SentenceOf(o.Unfinished[0].Reason)
+		o.Headline = o.Unfinished[0].headline()
 	case verdict.Outcome == Failed && counts[Violated] == 0:
 		o.Status = Violated
 		o.Verdict = "Failed: it is inconclusive"
-		o.Headline = page.SentenceOf(o.Unfinished[0].Reason)
+		o.Headline = o.Unfinished[0].headline()
 	case len(o.Causes) > 0 && o.Causes[0].Fails:
 		o.Status = Violated
 		o.Verdict = fmt.Sprintf("%d of %d violated", counts[Violated], len(results))

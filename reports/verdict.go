@@ -7,6 +7,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/tables/page"
 )
 
 // Outcome is how a command has ended.
@@ -131,13 +133,19 @@ func (r *Result) unfinished() unfinished {
 	return u
 }
 
+// headline is the first clause of the reason. The others are details and advice.
+func (u unfinished) headline() string {
+	clause, _, _ := strings.Cut(u.Reason, "; ")
+	return page.SentenceOf(clause)
+}
+
 // text is the whole of it, for a format without markup.
 func (u unfinished) text() string {
-	text := strings.TrimSpace(u.Title+": "+u.Reason+"\n"+u.Output) + "\n\nWhat to do: " + u.Advice + "\n"
+	text := u.Title + ": " + u.Reason + "\nWhat to do: " + u.Advice + "\n"
 	if u.Reproduce != "" {
 		text += "reproduce " + u.Reproduce + "\n"
 	}
-	return text
+	return strings.TrimSpace(text+"\n"+u.Output) + "\n"
 }
 
 func (r *Result) isFailedTally() bool { return r.IsTally && r.Failed > 0 }

@@ -155,13 +155,19 @@ func (t *check) judge(l lane) {
 		}
 	case last.IsHeld(t.Now):
 		if t.isOld(last.CreatedAt) {
-			failure := document.Text(l.LastFailure().Error, "message")
-			t.report(HeldHead, l.Head, "%s by event %s, which waits to be retried or skipped: %.200q", l.blocked(), l.EventID, failure)
+			t.reportHeld(l)
 		}
 	case t.since(last.DueAt) <= -t.patience && l.holdsUp && (last.Snoozes > 0 || last.Number == 1):
 		t.report(Delayed, l.Head, "%s by event %s, which is due at %s", l.blocked(), l.EventID, last.DueAt.Time().UTC().Format(time.RFC3339))
 	}
 	t.judgeRepeats(l)
+}
+
+// reportHeld reports a head on which the engine has given up. Its failures may have made the lane
+// stuck before the hold is old, but no retry will end them.
+func (t *check) reportHeld(l lane) {
+	failure := document.Text(l.LastFailure().Error, "message")
+	t.report(HeldHead, l.Head, "%s by event %s, which waits to be retried or skipped: %.200q", l.blocked(), l.EventID, failure)
 }
 
 // judgeHandler reports a handler that has outlived its timeout, or that others have waited for.
@@ -194,6 +200,8 @@ func (t *check) judgeRepeats(l lane) {
 	}
 	failed, isSnoozed := l.LastFailure(), l.Last.Snoozes > 0 && l.Last.Status == lifecycle.Pending
 	switch {
+	case l.Last.IsHeld(t.Now):
+		t.reportHeld(l)
 	case failed.Number > l.RetriedAfter && (!isSnoozed || !t.isOld(failed.EndedAt)):
 		message := document.Text(failed.Error, "message")
 		t.report(Failing, l.Head, "%s by event %s, whose attempt %d has failed: %.200q", l.blocked(), l.EventID, failed.Number, message)
@@ -229,7 +237,11 @@ func (t *check) judgeFailures() error {
 	if t.latest.Last.Snoozes == 0 {
 		until = max(until, t.latest.putOffUntil())
 	}
-	if t.hasLasted(first.EndedAt, until) {
+	switch {
+	case !t.hasLasted(first.EndedAt, until):
+	case t.latest.Last.IsHeld(t.Now):
+		t.reportHeld(t.latest)
+	default:
 		message := document.Text(t.Ended.Error, "message")
 		t.report(Failing, lifecycle.Head{Last: first}, "has only failures, from event %s on: %.200q", first.EventID, message)
 	}
