@@ -26,7 +26,8 @@ import (
 type Sweep struct {
 	// Mutant is planted in the runs that Add gets.
 	Mutant Mutant
-	// Stop, once it is closed, makes WriteFiles leave out the remaining examples of crash windows.
+	// Stop, once it is closed, makes WriteFiles leave out the remaining examples of crash windows,
+	// and what a page learns only by replaying its run.
 	Stop <-chan struct{}
 
 	mutex     sync.Mutex
@@ -163,6 +164,10 @@ func (s *Sweep) WriteFiles(folder string, results []Result, found []Found) error
 		p := PageOfFailure(strings.TrimSpace("found in "+f.Name), f)
 		p.HasIndex = true
 		p.Mutant = s.Mutant.Name
+		if s.isStopped() { // without a subject, the page replays nothing
+			p.Subject = nil
+			p.Failure = &explore.Failure{Name: f.Name, Outcome: f.Outcome, Violation: f.Violation}
+		}
 		if err := writeFile(filepath.Join(folder, name), p.Write); err != nil {
 			return err
 		}
@@ -176,6 +181,15 @@ func (s *Sweep) WriteFiles(folder string, results []Result, found []Found) error
 		return err
 	}
 	return writeFile(filepath.Join(folder, "index.html"), o.write)
+}
+
+func (s *Sweep) isStopped() bool {
+	select {
+	case <-s.Stop:
+		return true
+	default:
+		return false
+	}
 }
 
 // link points a violation at its page. A violation that is not in the results, because it was
@@ -255,13 +269,11 @@ func (s *Sweep) writeExamples(folder string) (map[*example]string, error) {
 	}
 	isWritten := make([]bool, len(examples))
 	err := explore.Each(len(examples), func(i int) error {
-		select {
-		case <-s.Stop:
+		if s.isStopped() {
 			return nil
-		default:
-			isWritten[i] = true
-			return examples[i].write(folder, pages[examples[i]])
 		}
+		isWritten[i] = true
+		return examples[i].write(folder, pages[examples[i]])
 	})
 	for i, e := range examples {
 		if !isWritten[i] {

@@ -80,11 +80,15 @@ type Failure struct {
 func (f *Failure) String() string { return fmt.Sprintf("%s: %s", f.Name, f.Violation) }
 
 // Shrink returns a minimal failure with the same violation.
-func (f *Failure) Shrink() *Failure {
+func (f *Failure) Shrink() *Failure { return f.ShrinkUntil(func() bool { return false }) }
+
+// ShrinkUntil is Shrink, but starts no further run once isStopped holds.
+func (f *Failure) ShrinkUntil(isStopped func() bool) *Failure {
 	var rules search.Rules
 	if ruled, ok := f.Subject.(search.Ruled); ok {
 		rules = ruled.ShrinkRules()
 	}
+	rules.IsStopped = isStopped
 	return f.shrink(rules)
 }
 
@@ -127,7 +131,7 @@ func (f *Failure) shrink(rules search.Rules) *Failure {
 	s.Shrink()
 	shrunk := *f
 	shrunk.Shrunk = true
-	shrunk.Unfinished = rules.Budget > 0 && time.Since(began) > rules.Budget
+	shrunk.Unfinished = (rules.Budget > 0 && time.Since(began) > rules.Budget) || (rules.IsStopped != nil && rules.IsStopped())
 	// Dozens of switches explain no more than the variant that has chosen them.
 	if listed := smallest.Plan.Goroutines; listed != nil && len(listed.Switches) > 4*search.FewSwitches && f.Outcome.Journal != nil {
 		return &shrunk

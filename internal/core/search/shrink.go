@@ -31,6 +31,8 @@ type Verdict struct {
 type Rules struct {
 	// Budget bounds the real time, if it is positive.
 	Budget time.Duration
+	// IsStopped, if set, ends the shrinking once it holds.
+	IsStopped func() bool
 	// KeepsBug asks for the same finding, since a user's invariant may be broken by several bugs.
 	// The seed and the injection points then stay too, and spans are shortened.
 	KeepsBug bool
@@ -90,6 +92,9 @@ func (s *Shrinker[Subject]) Shrink() {
 func (s *Shrinker[Subject]) conservative() bool { return s.Rules.KeepsBug }
 
 func (s *Shrinker[Subject]) spent() bool {
+	if s.Rules.IsStopped != nil && s.Rules.IsStopped() {
+		return true
+	}
 	if s.Rules.Budget > 0 {
 		return time.Since(s.began) > s.Rules.Budget
 	}

@@ -58,11 +58,11 @@ func (f *Findings) AddSearch(ctx context.Context, x *Search, minimums Minimums, 
 	return nil
 }
 
-// Write writes all reports into the folder. Once ctx is done, it no longer shrinks failures or
-// writes examples.
+// Write writes all reports into the folder. Once ctx is done, it soon stops shrinking
+// failures, and writes no more examples.
 func (f *Findings) Write(ctx context.Context, folder string) error {
 	f.seen.Stop = ctx.Done()
-	found, err := saveShrunk(folder, f.failures, func() bool { return ctx.Err() != nil })
+	found, err := saveShrunk(ctx, folder, f.failures)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (r *Scenario) writeReport(tally *variantTally) error {
 	if r.Report == "" {
 		return nil
 	}
-	found, err := saveShrunk(r.Report, tally.failures, func() bool { return false })
+	found, err := saveShrunk(context.Background(), r.Report, tally.failures)
 	if err != nil {
 		return err
 	}
@@ -81,9 +81,9 @@ func (r *Scenario) writeReport(tally *variantTally) error {
 }
 
 // saveShrunk puts the failures of scenarios beside their report.
-func saveShrunk(folder string, failures []explore.Failure, isStopped func() bool) (found []reports.Found, err error) {
+func saveShrunk(ctx context.Context, folder string, failures []explore.Failure) (found []reports.Found, err error) {
 	known := engineSearch(func() ([]explore.Failure, error) { return failures, nil })
-	records, err := known.run(runFolder{path: folder, prefix: func(finding.Violation) string { return "found" }}, isStopped)
+	records, err := known.run(ctx, runFolder{path: folder, prefix: func(finding.Violation) string { return "found" }})
 	for _, record := range records {
 		found = append(found, reports.Found{Failure: explore.FailureOf(record.Failure), Reproduce: reports.ReproduceFile(record.Kept, "")})
 	}

@@ -3,16 +3,19 @@ package campaign
 // The engine as a subject of package runner, which shrinks, explains and keeps its failures.
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 )
@@ -48,18 +51,55 @@ func distinct(failures []explore.Failure) []explore.Failure {
 	return first
 }
 
-// run returns the shrunk failures, each of which has been saved. Those that are left once
-// isStopped holds are saved as they were found.
-func (find engineSearch) run(keeper runFolder, isStopped func() bool) ([]runner.Explained, error) {
+// The engine's shrinking is bounded by runs, so its result is reproducible. But a broken engine can
+// spin, and make one of those runs take minutes. So all shrinking also ends after maxShrinking, or
+// shrinkingGrace after a signal.
+const (
+	maxShrinking   = time.Minute
+	shrinkingGrace = 2 * time.Second
+)
+
+// shrink returns the smallest failure that is found before ctx is done. If a run outlasts that for
+// long, it is left behind, and the failure is returned as it was.
+func shrink(ctx context.Context, f *finding.Failure) *finding.Failure {
+	done := make(chan *finding.Failure, 1)
+	go func() { done <- f.ShrinkUntil(func() bool { return ctx.Err() != nil }) }()
+	select {
+	case shrunk := <-done:
+		return shrunk
+	case <-ctx.Done():
+	}
+	select {
+	case shrunk := <-done:
+		return shrunk
+	case <-time.After(time.Second):
+	}
+	found := *f
+	found.Unfinished = true
+	if f.Outcome.Journal == nil { // a search keeps only the journals of its first failures
+		outcome, err := f.Subject.Run(f.Outcome.Plan, f.Outcome.Seed, world.Hooks{})
+		if err != nil {
+			return <-done
+		}
+		found.Outcome = outcome
+	}
+	return &found
+}
+
+// run returns the shrunk failures, each of which has been saved.
+func (find engineSearch) run(ctx context.Context, keeper runFolder) ([]runner.Explained, error) {
+	shrinking, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	startLimits := sync.OnceFunc(func() { // the search itself does not count
+		time.AfterFunc(maxShrinking, stop)
+		context.AfterFunc(ctx, func() { time.AfterFunc(shrinkingGrace, stop) })
+	})
 	r := runner.Runner{
 		Search:   find,
 		SkipKept: true,
-		// The engine's shrinking is bounded by runs and not by time, so its result is reproducible.
 		Shrink: func(f *finding.Failure, _ time.Duration) *finding.Failure {
-			if isStopped() {
-				return f
-			}
-			return f.Shrink()
+			startLimits()
+			return shrink(shrinking, f)
 		},
 		Keep: keeper,
 	}

@@ -80,7 +80,8 @@ type shrunkFailure struct {
 	File      string   `json:"file"`
 	Reproduce string   `json:"reproduce"`
 
-	failure *explore.Failure
+	failure      *explore.Failure
+	isUnfinished bool // a limit or a signal has ended its shrinking
 }
 
 // search runs the strategy until it finishes or ctx is cancelled, then shrinks the failures.
@@ -98,15 +99,13 @@ func (x *Search) search(ctx context.Context, stderr io.Writer) (*searchResult, e
 	}
 	defer bar.Clear()
 	var result *searchResult
-	// The signal that ends a search asks for its failures. One that comes later ends the shrinking.
-	isStopped := func() bool { return ctx.Err() != nil && !result.Interrupted }
 	records, err := engineSearch(func() (_ []explore.Failure, err error) {
 		if result, err = x.runStrategy(ctx); err != nil || x.Shard.Of > 0 {
 			return nil, err // merge shrinks the failures of a shard
 		}
 		bar.Say("shrinking failures")
 		return result.failures, nil
-	}).run(runFolder{x.Save, savedPrefix, x.Mutant}, isStopped)
+	}).run(ctx, runFolder{x.Save, savedPrefix, x.Mutant})
 	if err != nil {
 		return nil, err
 	}
@@ -114,6 +113,7 @@ func (x *Search) search(ctx context.Context, stderr io.Writer) (*searchResult, e
 		result.Found = append(result.Found, shrunkFailure{
 			Violation: record.Violation.String(), Where: record.Failure.Name, Plan: strings.Split(strings.TrimSpace(record.Plan), "\n"),
 			File: record.Kept, Reproduce: reports.ReproduceFile(record.Kept, reported(x.Mutant).Name), failure: explore.FailureOf(record.Failure),
+			isUnfinished: record.Unfinished,
 		})
 	}
 	return result, nil
@@ -179,6 +179,9 @@ func (r *searchResult) writeText(out io.Writer) error {
 			reports.Abbreviate(f.failure.Outcome.Journal, f.Violation), f.Where,
 			len(f.failure.Outcome.Plan.Faults), len(f.failure.Outcome.Plan.Choices))
 		fmt.Fprintf(&b, "      %s\n", strings.Join(f.Plan, "\n      "))
+		if f.isUnfinished {
+			b.WriteString("      a signal or the time limit ended the shrinking, so a smaller plan may fail too\n")
+		}
 		if statement := properties.StatementOf(f.Violation); statement != "" {
 			fmt.Fprintf(&b, "      the guarantee: %s\n", statement)
 		}
