@@ -40,7 +40,9 @@ jobs:
     runs-on: ubuntu-latest
     # Above the timeout of each go test command, so that a test that hangs prints its stacks.
     timeout-minutes: 60
-    container: golang:1.27
+    container:
+      image: golang:1.27
+      options: --privileged # the tests of the guard need namespaces of their own
     strategy:
       fail-fast: false
       matrix:

@@ -62,7 +62,7 @@ func TestThePolicyDecidesAboutTheSocketsOfAGrandchild(t *testing.T) {
 		return
 	}
 	if err := seccomp.Available(); err != nil {
-		t.Skip(err)
+		loopback.Missing(t, err)
 	}
 	asked, other := listen(t), listen(t)
 	for _, c := range []struct {

@@ -185,7 +185,7 @@ func must[T any](value T, err error) T {
 func runGuarded(t *testing.T, name string, routes *provider.Routes, command []string, want ...string) (got string) {
 	t.Helper()
 	if err := seccomp.Available(); err != nil {
-		t.Skip(err)
+		loopback.Missing(t, err)
 	}
 	server := wire.NewServer(wire.Options{Model: mongosim.New(mongosim.Options{Name: "rs0"})})
 	defer server.Close()

@@ -9,10 +9,12 @@ package loopback
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"testing"
 )
 
@@ -58,7 +60,7 @@ func Only(t *testing.T) bool {
 }
 
 // Command returns the test binary as a command in a new namespace. That needs Linux, util-linux and
-// iproute2. Without them it skips the test.
+// iproute2. Without them it calls Missing.
 func Command(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	self, err := os.Executable()
@@ -70,9 +72,19 @@ func Command(t *testing.T, args ...string) *exec.Cmd {
 		t.Fatal(err)
 	}
 	if out, err := isolated(t.Context(), resolvConf, "true").CombinedOutput(); err != nil {
-		t.Skipf("no network namespace: %v: %s", err, out)
+		Missing(t, fmt.Errorf("no network namespace: %w: %s", err, out))
 	}
 	return isolated(t.Context(), resolvConf, append([]string{self}, args...)...)
+}
+
+// Missing skips a test that lacks a tool or a feature of Linux. On Linux with CI=true it fails the
+// test instead, because a skip would hide that nothing was checked.
+func Missing(t *testing.T, why error) {
+	t.Helper()
+	if os.Getenv("CI") == "true" && runtime.GOOS == "linux" {
+		t.Fatal(why)
+	}
+	t.Skip(why)
 }
 
 func isolated(ctx context.Context, resolvConf string, args ...string) *exec.Cmd {
