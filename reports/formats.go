@@ -117,7 +117,7 @@ func writeCSV(out io.Writer, all report) error {
 		if r.Inconclusive {
 			status = "inconclusive"
 		}
-		if len(r.Checks) == 0 || r.Skipped != "" || r.isFailedTally() {
+		if len(r.Checks) == 0 || r.Skipped != "" {
 			line(append(head, "", status, "", "", r.Skipped, "", r.Reproduce, "")...)
 		}
 		for _, c := range r.Checks {

@@ -86,9 +86,6 @@ func junitSuiteOf(r *Result) junitSuite {
 		suite.Failures = 1
 		return suite
 	}
-	if r.isFailedTally() {
-		return fail(junitMessage{Message: fmt.Sprintf("%d of %d runs failed", r.Failed, r.Runs), Type: r.Name})
-	}
 	if r.Inconclusive && r.Status() == Skipped {
 		u := r.unfinished()
 		return fail(junitMessage{Message: u.Title + ": " + u.Reason, Type: "inconclusive", Text: u.text()})

@@ -47,8 +47,6 @@ type Result struct {
 	IsExcused bool `json:"-"`
 	// IsAbsent says that it is the window that does not exist. Such a result does not limit a pass.
 	IsAbsent bool `json:"-"`
-	// IsTally says that the result only counts its failed runs, whose violations others list.
-	IsTally bool `json:"-"`
 	// IsRow says that the result is a row of a crash table, which JUnit shows as one test case.
 	IsRow bool `json:"-"`
 	// Checks lists what was checked. A result without any holds, unless it was skipped.
@@ -163,7 +161,7 @@ const (
 // Status says whether all checks hold.
 func (r *Result) Status() Status {
 	switch {
-	case r.isFailedTally(), slices.ContainsFunc(r.Checks, func(c Check) bool { return len(c.Violations) > 0 }):
+	case slices.ContainsFunc(r.Checks, func(c Check) bool { return len(c.Violations) > 0 }):
 		return Violated
 	case r.Skipped != "":
 		return Skipped

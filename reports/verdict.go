@@ -147,5 +147,3 @@ func (u unfinished) text() string {
 	}
 	return strings.TrimSpace(text+"\n"+u.Output) + "\n"
 }
-
-func (r *Result) isFailedTally() bool { return r.IsTally && r.Failed > 0 }

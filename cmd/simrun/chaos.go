@@ -107,7 +107,7 @@ func defineService(f flagSet, s *chaos.Config) {
 	f.custom("idempotency-window", "HOST=SPAN", "", "how long a host keeps a key (default 24h); repeatable", routes.AddKeyWindow)
 	f.custom("idempotency-scope", "HOST=endpoint", "", "a host that keeps the keys of its endpoints apart; repeatable", routes.AddKeyScope)
 	f.toggle(&s.Service.Unguarded, "unguarded", "run even if direct calls to real providers cannot be stopped")
-	f.custom("known", "LINE", "", "a failure that does not fail the run; repeatable", s.Known.Add)
+	f.custom("known", "LINE", "", "a failure or a gap that does not fail the run; repeatable", s.Known.Add)
 	var approvals outcome.Approvals
 	f.custom("ignore", "NAME", "", "collection, field or call that is not compared; repeatable", func(name string) error {
 		s.Service.Ignored = &approvals.Ignored

@@ -34,9 +34,9 @@ any queue on MongoDB. Each run must leave the documents, and make the calls by
 HTTP, gRPC and SMTP, of a run without faults. No call leaves the test, and
 idle time is skipped, so a lease of minutes costs a second.
 
-Real processes get further rows, which stop a handler with SIGTERM, let a job
-kill its worker each time, and fail a poll. The result says whether convergence,
-fencing and one next attempt hold.`,
+Each step of your service's job gets a crash, a freeze, SIGTERM and an error,
+and each call loses its answer. The result says whether convergence, fencing and
+one next attempt hold. What could not be checked fails the table too.`,
 		Example: `  simrun table
   simrun table --report out
   simrun table --variant at-most-once,unordered,1
@@ -72,6 +72,7 @@ func (o *tableOptions) define(f flagSet) {
 	f.toggle(&o.real.SingleFaults, "single-faults", "also inject each fault at each command of your service")
 	f.toggle(&o.real.RealTime, "real-time", "wait for leases, instead of skipping idle time")
 	f.text(&o.real.Only, "only", "NAME", "run the rows and single faults whose names begin so")
+	f.Flags().BoolVarP(&o.real.Verbose, "verbose", "v", false, "print each run, the full tables and the queue's description")
 	f.report(&o.Report)
 }
 
@@ -133,6 +134,7 @@ func (o *tableOptions) run(cmd *cobra.Command, _ []string) error {
 	if o.JSON {
 		text = cmd.ErrOrStderr()
 	}
+	o.real.Progress = cmd.ErrOrStderr()
 	result, err := o.real.Run(ctx, text)
 	if err != nil {
 		return err

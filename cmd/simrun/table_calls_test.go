@@ -85,15 +85,15 @@ func TestStripesSDKOnNodeChargesTwiceUntilItGetsAKey(t *testing.T) {
 	const page = "docs/engine/chaos.md"
 	failed, passed := wantFixed(t, "stripe", page, "Each attempt has sent a new key")
 	documented.BlockWith(t, "../../"+page, "FAIL  doubled in POST api.stripe.com").ExpectIn(t, failed)
-	documented.BlockWith(t, "../../"+page, "IT HOLDS: no check has failed. It rests on").ExpectIn(t, passed)
+	documented.BlockWith(t, "../../"+page, "It rests on these hosts").ExpectIn(t, passed)
 }
 
 func TestAWorkerWithItsOwnAgentAFixedPortAndALongLeaseIsJudged(t *testing.T) {
 	t.Parallel()
 	worker := service(t, "-jobs", "-silent", "-charge", "plain", "-provider", "https://pay.example", "-own-agent",
 		"-lease", "10m", "-listen", "127.0.0.1:8080")
-	out := wantIsolatedTable(t, exitViolated, "--worker", worker, "--publisher", worker+" -publish", "--only", "heartbeat-stall")
-	wantInOrder(t, out, doubledCharge, "fix: an idempotency key that stays the same", "accept: ", "job on within 1", "Fencing: holds.")
+	out := wantIsolatedTable(t, exitViolated, "--worker", worker, "--publisher", worker+" -publish", "--only", "heartbeat-stall", "-v")
+	wantInOrder(t, out, "job on after 1", "Fencing: holds", doubledCharge, "fix: an idempotency key that stays the same", "accept: ")
 }
 
 func TestAKeyWithAnotherBodyIsRefusedAndReported(t *testing.T) {
@@ -110,14 +110,13 @@ func TestAConflictWithARunningRequestIsNotFinal(t *testing.T) {
 	wantParts(t, wantJobsTable(t, exitHolds, append(flags, "keyed"), only...), "gets the status 409", "its idempotency key is known")
 }
 
-func TestACallThatIsAlwaysGivenUpEndsTheTableOnlyIfNothingElseSucceeds(t *testing.T) {
+func TestACallThatIsAlwaysGivenUpFailsTheTableUntilItIsAccepted(t *testing.T) {
 	t.Parallel()
-	table := func(wantExit int, flags ...string) string {
-		worker := service(t, append(flags, "-jobs", "-silent", "-hangs-up")...)
-		return wantIsolatedTable(t, wantExit, "--worker", worker, "--publisher", worker+" -publish", "--only", "crash-before-handler")
-	}
-	wantParts(t, table(exitHolds, "-charge", "keyed"), "crash-before-handler: ok", "ONLY IN PART", "No call to metrics.example")
-	wantParts(t, table(exitViolated), "inconclusive: the workers hang up on metrics.example")
+	worker := service(t, "-charge", "keyed", "-jobs", "-silent", "-hangs-up")
+	flags := []string{"--worker", worker, "--publisher", worker + " -publish", "--only", "crash-before-handler"}
+	const line = "unchecked calls to metrics.example"
+	wantParts(t, wantIsolatedTable(t, exitViolated, flags...), "ok: crash-before-handler", "SKIP  "+line+": the workers hang up")
+	wantParts(t, wantIsolatedTable(t, exitHolds, append(flags, "--known", line)...), "ONLY IN PART")
 }
 
 func TestAWorkerThatNeverConnectsIsToldWhereItsConnectionStringIs(t *testing.T) {
@@ -126,13 +125,13 @@ func TestAWorkerThatNeverConnectsIsToldWhereItsConnectionStringIs(t *testing.T) 
 	wantParts(t, wantTable(t, exitUsage, report), "got mongodb .", "is in FENCEPOST_MONGODB_URI, MONGODB_URI, ", "--uri-env NAME")
 	wantParts(t, wantTable(t, exitUsage, report, "--uri-env", "SHOP_DB"), " mongodb.", "is in FENCEPOST_MONGODB_URI, SHOP_DB;")
 	wantParts(t, wantTable(t, exitUsage, report, "--uri-env", "$SHOP_DB"), "without a dollar sign")
-	wantParts(t, wantTable(t, exitUsage, report, "--only", "crash-after-effect"), "The rows are crash-before-handler, ")
+	wantParts(t, wantTable(t, exitUsage, report, "--only", "crash-after-effect"), "The rows are no fault, crash-before-handler, ")
 }
 
 func TestTheCallOfAnUnchangedWorkerOfTheProtocolIsJudged(t *testing.T) {
 	t.Parallel()
 	out := wantTable(t, exitViolated, service(t, "-silent", "-charge", "plain"), "--only", "heartbeat-stall")
-	wantParts(t, out, doubledCharge, "Fencing: holds.")
+	wantParts(t, out, doubledCharge, "Fencing: holds")
 }
 
 // standIn starts a provider on loopback, and returns the flags of a worker that charges there. Go
@@ -166,7 +165,7 @@ func TestADirectConnectionIsRecordedUnlessItIsExcepted(t *testing.T) {
 		t.Error("the mock was not asked")
 	}
 	wantParts(t, wantJobsTable(t, exitHolds, direct, append(only, "--allow", address)...), "idle time is not skipped: a host of --allow",
-		"IT HOLDS: no check has failed. It does not cover what the workers do at "+address+", because of --allow.\n")
+		"IT HOLDS: no check has failed.\nIt does not cover what the workers do at "+address+", because of --allow.\n")
 }
 
 func TestNoWorkerStartsWithoutTheGuardUnlessThatIsAccepted(t *testing.T) {

@@ -72,7 +72,7 @@ func TestWorkersOfOtherShapesGetTheirVerdict(t *testing.T) {
 	t.Parallel()
 	for i, c := range []struct{ flaw, handler, workers, only, want, not string }{
 		{"relay", "-charge=plain", "1", "crash-", doubledCharge, "INCONCLUSIVE"},
-		{"relay", "-charge=plain", "2", "crash-", "no fault\n  " + doubledCharge, "✗ FAULT"},
+		{"relay", "-charge=plain", "2", "no fault", "no fault\n  " + doubledCharge, "INCONCLUSIVE"},
 		{"credits", "-charge=keyed", "2", "crash-after-side-effect", "FAIL  doubled in accounts.balance", "attempts: accounts"},
 		{"ends-batch", "-write=upsert", "2", "crash after update jobs (status)", "with three events: FAIL lost in ledger", "one event: FAIL"},
 		{"follows-up", "-write=upsert", "2", "crash-after-side-effect", "FAIL  doubled in jobs:", "doubled in jobs.starts"},
@@ -117,9 +117,8 @@ func TestNeitherAWorkersMemoryNorARecurringJobIsTakenForHarm(t *testing.T) {
 	flags := []string{"-silent", "-write", "upsert", "-flaw"}
 	only := []string{"--only", "crash-after-side-effect", "--parallel", "1"}
 	wantJobsTable(t, exitHolds, append(flags, "remembers"), only...)
-	out := wantJobsTable(t, exitViolated, append(flags, "recurring", "-lease", "20m"), only...)
-	wantParts(t, out, "INCONCLUSIVE", "as it does for a recurring job: reports")
-	wantNone(t, out, "FAIL")
+	out := wantJobsTable(t, exitHolds, append(flags, "recurring", "-lease", "20m"), only...)
+	wantParts(t, out, "as far as idle workers write it too: reports")
 }
 
 func TestAFrozenWorkerMustNotCommitAfterItsLease(t *testing.T) {
@@ -145,8 +144,8 @@ func TestNoCallOfAnEarlierRunCountsInTheNext(t *testing.T) {
 func TestALossThatDoesNotComeAgainIsReported(t *testing.T) {
 	t.Parallel()
 	flags := []string{"-silent", "-write", "misses-once", "-marker", filepath.Join(t.TempDir(), "missed")}
-	out := wantJobsTable(t, exitViolated, flags, "--only", "crash-before-handler", "--parallel", "1")
-	wantParts(t, out, "FAIL  lost in ledger", "that was seen once, and not in a second run")
+	out := wantJobsTable(t, exitViolated, flags, "--only", "crash-during-handler", "--parallel", "1")
+	wantParts(t, out, "FAIL  lost in ledger")
 }
 
 func TestADoubledLineFailsOnMongoDB(t *testing.T) {
@@ -212,10 +211,10 @@ func TestAGateAcceptsAKnownFailureAndNoOther(t *testing.T) {
 			if exit != c.exit {
 				t.Errorf("want exit %d, got %d:\n%s%s", c.exit, exit, out, stderr)
 			}
-			wantParts(t, stderr, "crash-after-side-effect: ") // the progress
 			wantParts(t, out, c.want)
 			wantParts(t, readFile(t, filepath.Join(folder, "summary.md")), c.want)
 			if c.exit == exitViolated {
+				wantParts(t, stderr, "crash-after-side-effect: FAIL") // the progress
 				const advice = "accept: under known in the gate's file, add - 'doubled in ledger'"
 				wantParts(t, out, advice)
 				wantParts(t, readFile(t, filepath.Join(folder, "summary.md")), advice, "| table crash-after-side-effect |")
@@ -248,7 +247,7 @@ func TestAnInterruptedTableWritesItsReports(t *testing.T) {
 	err := execute(ctx, []string{
 		"table", "--worker", service(t, "-write", "insert"), "--workers", "2", "--publish", "order.created={}",
 		"--single-faults", "--report", folder,
-	}, interrupter{"crash-after-side-effect: FAIL", cancel}, io.Discard)
+	}, io.Discard, interrupter{"FAIL doubled in ledger", cancel})
 	if !errors.Is(err, exitStatus(exitViolated)) {
 		t.Errorf("want exit status 1, got %v", err)
 	}

@@ -18,11 +18,11 @@ func TestACorrectQueuePassesEveryRowAndGuarantee(t *testing.T) {
 	t.Parallel()
 	out := wantJobsTable(t, exitHolds, keyedCharge)
 	wantParts(t, out, "Convergence: holds.", "Fencing: holds.",
-		"One next attempt: holds; the attempts were 2 in crash-during-handler and 2 in handler-error.",
+		"One next attempt: holds.",
 		"crash-after-history-success: no such window", "dropped-notification: no such window", "7, no limit seen")
 	for _, row := range []string{
 		"crash-before-handler", "crash-during-handler", "crash-after-side-effect", "crash-after-history-error", "heartbeat-stall",
-		"sigterm-in-handler", "crash-every-time",
+		"sigterm-in-handler", "sigterm-in-slow-handler", "crash-every-time", "lose-reply unanswered POST pay.example/charges, with one event",
 	} {
 		wantParts(t, out, row+": ok")
 	}
@@ -40,7 +40,7 @@ func TestEachGuaranteeFindsItsFaultyQueue(t *testing.T) {
 		t.Run(c.flaw, func(t *testing.T) {
 			t.Parallel()
 			out := wantJobsTable(t, exitViolated, append([]string{"-flaw", c.flaw}, keyedCharge...), "--only", c.row)
-			wantParts(t, out, c.line+", in "+c.row+": the queue", "✗ FAULT", "accept: --known")
+			wantParts(t, out, c.line+", in "+c.row, ": the queue", "✗ FAULT", "accept: --known")
 			wantNone(t, out, "FAIL  doubled", "FAIL  lost")
 		})
 	}
@@ -51,7 +51,7 @@ func TestFencingCoversALockThatIsKeptApartFromItsJob(t *testing.T) {
 	for i, c := range []struct {
 		flaw, want string
 		exit       int
-	}{{"lock-unfenced", `has changed the job with "delete locks"`, exitViolated}, {"lock", "Fencing: holds.", exitHolds}} {
+	}{{"lock-unfenced", `has changed the job with "delete locks"`, exitViolated}, {"lock", "Fencing: holds", exitHolds}} {
 		t.Run(c.flaw, func(t *testing.T) {
 			long.MostCases(t, i)
 			t.Parallel()

@@ -28,7 +28,7 @@ func service(t *testing.T, flags ...string) string {
 // wantTable runs "simrun table" on a service, checks its exit status and returns its output.
 func wantTable(t *testing.T, wantExit int, worker string, flags ...string) string {
 	t.Helper()
-	line := append([]string{"table", "--worker", worker, "--workers", "2"}, flags...)
+	line := append([]string{"table", "--worker", worker, "--workers", "2", "-v"}, flags...)
 	if !slices.Contains(flags, "--publisher") {
 		line = append(line, "--publish", "order.created={}")
 	}
@@ -71,7 +71,7 @@ func TestRealWorkersGetTheSimulationsTable(t *testing.T) {
 			t.Parallel()
 			want := tableOf(t, "--variant", c.variant)
 			got := tableOf(t, c.flags...)
-			const furtherRows = 3
+			const furtherRows = 4
 			if len(got.Rows()) != len(want.Rows())+furtherRows {
 				t.Fatalf("want\n%s\ngot\n%s", &want, &got)
 			}
@@ -139,13 +139,15 @@ func TestARowWhoseFaultWasNotInjectedIsNoPass(t *testing.T) {
 	wantNone(t, out, " ok")
 }
 
-func TestAnUnchangedWorkerPassesTheRowsThatItReaches(t *testing.T) {
+func TestARowThatAWorkerDoesNotReachFailsUntilItIsAccepted(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
-	out := wantTable(t, exitHolds, service(t, "-silent"), "--only", "crash-after-history", "--report", folder)
-	const reason = "not checked: no worker reached the injection point"
-	wantParts(t, out, "SKIP  "+reason, "These rows were not checked: crash-after-history-error.", "no fault")
-	wantParts(t, readFile(t, filepath.Join(folder, "junit.xml")), `<skipped message="`+reason)
+	const reason, line = "no worker reached the injection point", "unchecked crash-after-history-error"
+	out := wantTable(t, exitViolated, service(t, "-silent"), "--only", "crash-after-history")
+	wantParts(t, out, "SKIP  "+line+": "+reason, "accept: --known '"+line+"'")
+	out = wantTable(t, exitHolds, service(t, "-silent"), "--only", "crash-after-history", "--report", folder, "--known", line)
+	wantParts(t, out, "ONLY IN PART", "Not checked: crash-after-history-error.")
+	wantParts(t, readFile(t, filepath.Join(folder, "junit.xml")), `<skipped message="not checked: `+reason)
 }
 
 func TestAScenarioOutOfTheWorkersReachFailsTheGate(t *testing.T) {
@@ -169,10 +171,11 @@ func TestAScenarioOutOfTheWorkersReachFailsTheGate(t *testing.T) {
 	wantParts(t, out, "FAIL  crash-during-handler: inconclusive: no worker reached the injection point")
 }
 
-func TestTheProgressCountsOnlyTheSelectedRuns(t *testing.T) {
+func TestOnlyTheSelectedRunsAreReported(t *testing.T) {
 	t.Parallel()
 	const only = "restart before handler.start, with a slow"
-	wantParts(t, wantTable(t, exitHolds, service(t), "--single-faults", "--only", only), "[1/1] "+only)
+	out := wantTable(t, exitHolds, service(t), "--single-faults", "--only", only)
+	wantParts(t, out, only+" handler: ok", "from 1 runs")
 }
 
 func TestAServiceThatCannotBeJudgedIsRefusedWithTheReason(t *testing.T) {
@@ -207,8 +210,8 @@ func TestTheGateRunsTablesAndCountsUnknownCommands(t *testing.T) {
 	if exit != exitHolds {
 		t.Fatalf("want the gate to pass, got exit %d:\n%s%s", exit, out, stderr)
 	}
-	wantParts(t, out, "3 of 3 passed", "crash table of the service", "not recognized, and got no fault: update shop.queue.history (")
-	wantParts(t, readFile(t, filepath.Join(folder, "results.json")), "single faults", "update shop.queue.history")
+	wantParts(t, out, "2 of 2 passed", "crash table of the service", "not recognized, and got no fault: update shop.queue.history (")
+	wantParts(t, readFile(t, filepath.Join(folder, "results.json")), "handler.start", "update shop.queue.history")
 }
 
 func TestChaosRunsEveryRowAndRandomFaultsOnAVisibleHandler(t *testing.T) {

@@ -3,6 +3,8 @@
 //
 //	go build -o billing ./examples/billing
 //	go run ./cmd/simrun chaos --worker "./billing --lock-timeout 2s" --database shop --publish 'order.created={"number": 1}'
+//
+// With "table" in place of "chaos" it gets its crash table.
 package main
 
 import (
@@ -10,8 +12,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -57,8 +61,22 @@ func serve(ctx context.Context, uri string, lock time.Duration) error {
 	return errors.Join(err, eng.Close(closing), client.Disconnect(closing))
 }
 
-// charge stands in for a call to a payment provider, with order.ID as the idempotency key.
-func charge(_ context.Context, order engine.Event[Order]) error {
-	fmt.Printf("charge for order %d with key %s, attempt %d\n", order.Data.Number, order.ID, order.Attempt)
-	return nil
+// charge calls a payment provider. The event's ID is the same in each attempt, so it is the
+// idempotency key.
+func charge(ctx context.Context, order engine.Event[Order]) error {
+	body := strings.NewReader(fmt.Sprintf(`{"order": %d}`, order.Data.Number))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://api.payments.example/v1/charges", body)
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("Idempotency-Key", order.ID)
+	answer, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	if answer.StatusCode != http.StatusOK {
+		err = fmt.Errorf("the charge has failed with %s", answer.Status)
+	}
+	return errors.Join(err, answer.Body.Close())
 }

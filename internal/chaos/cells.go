@@ -1,129 +1,212 @@
 package chaos
 
-// Shows the reports of a table in the columns of the simulation's table.
+// The full tables, for -v and the page. The rows have the columns of the simulation's table. The
+// other windows say what their faults have done to each collection and call.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/check"
-	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/tables/crashtable"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
-const tableKey = `"recovery" is the workers' time from the fault to the end of the delivery.
-"next attempt" is the guarantee of exactly one next attempt. "-" had nothing to check.
-"all else" has the other invariants, and the scenario's expected outcome.`
+const tableKey = `"recovery" is the workers' time from the fault to the job's end, and "attempts" counts the starts of its handler.
+"side effects" counts those of the handler's first call or write. "-" had nothing to check.
+"next attempt" is the guarantee of exactly one next attempt, and "all else" has the other checks.`
 
-const foreignKey = `"recovery" is the workers' time from the fault to the last write or call. "attempts" counts the starts of
-the handler, and "side effects" how often its first call or write has had an effect. "-" had nothing to check.`
+const windowsKey = `A window is a command or a call of the workers, or a run without an injection point.
+"runs" counts those that have had their fault. "undone" is a write that is left out of a document.`
 
-const collectionsKey = `The column of a collection or a call says whether it is as without a fault. "*" marks a known failure.`
+const sourcesKey = `The column of a collection or a call says whether it is as without a fault. "*" marks a known failure.`
+
+// allElse is the column of the checks that have none of their own.
+const allElse = "all else"
 
 // guaranteeColumns names the checks that have a column of their own, each with its invariant.
 var guaranteeColumns = []struct{ id, name string }{{"I2", check.Convergence}, {"I3", check.Fencing}, {"I6", check.NextAttempt}}
 
-// asRun returns the report of a row in the form of a single fault.
-func (r *Report) asRun() *singleRun {
-	run := &singleRun{accepted: r.accepted, unreached: r.Result.Skipped}
-	for _, c := range r.Result.Checks {
-		if check.IsViolated(c) {
-			run.failed = append(run.failed, c)
+func (t *TableReport) addTables() {
+	sources := slices.Clone(t.verdict.Compared)
+	for _, row := range t.verdict.Rows {
+		for _, f := range row.Findings { // a fault may lead to one that the runs without faults lack
+			if f.Subject != "" && sourceOf(f.Subject, sources) == "" {
+				sources = append(sources, f.Subject)
+			}
 		}
 	}
-	return run
+	named := crashtable.Table{Title: t.config.title(), Key: tableKey}
+	others := crashtable.Table{Title: "service's commands", Key: windowsKey}
+	for _, group := range byWindow(t.verdict.Rows) {
+		table := &others
+		var cells []crashtable.Cell
+		if group[0].Trial.IsRow {
+			table = &named
+			cells = t.rowCells(&group[0], sources)
+		} else {
+			cells = windowCells(group, sources)
+		}
+		cells[0].Reproduce = t.config.only(group[0].Trial.Name)
+		for _, cell := range cells {
+			cell.Window = group[0].Trial.Window()
+			table.Cells = append(table.Cells, cell)
+		}
+	}
+	for _, table := range []crashtable.Table{named, others} {
+		if len(sources) > 0 {
+			table.Key += "\n" + sourcesKey
+		}
+		if len(table.Cells) > 0 {
+			t.Tables = append(t.Tables, table)
+		}
+	}
 }
 
-// cells returns the row of the report. Only its first cell counts the run.
-func (r *Report) cells(collections []string) []crashtable.Cell {
-	recovery := crashtable.Cell{Fault: "recovery", Text: "not run", Plans: 1, Reproduce: r.Result.Reproduce}
-	if r.run != nil {
-		recovery.Runs = 1
-		recovery.Recovery, recovery.Text = recoveryOf(r.run.Journal).label()
-	}
+// rowCells returns a row. Only its first cell counts the run.
+func (t *TableReport) rowCells(row *check.Row, sources []string) []crashtable.Cell {
+	run, q, seen := row.Run, t.queue, t.journals[row.Trial.Name]
+	recovery := crashtable.Cell{Fault: "recovery", Text: "not run", Plans: 1}
 	attempts := crashtable.Cell{Fault: "attempts", Text: "-"}
 	effects := crashtable.Cell{Fault: "side effects", Text: "-"}
-	if len(r.outcomes) > 0 && len(r.outcomes[0].Attempts) > 0 {
-		attempts.Text = strings.Join(r.outcomes[0].Attempts, ", ")
-		effects.Text = fmt.Sprint(r.outcomes[0].Effects)
-	}
-	if r.ofService && !r.sawHandlers {
-		effects.Text = "unseen"
-	}
 	switch {
-	case r.isAbsent:
+	case run.Absent != "":
 		recovery.Text = "no such window"
-		effects.Text = "-"
-	case r.round != nil && r.isForeign:
+	case !row.HasRun():
+	case seen != nil:
 		recovery.Runs = 1
-		recovery.Recovery = r.round.Recovery
-		recovery.Text = r.recoveryText()
-	}
-	if r.round != nil && !r.sawHandlers && len(r.life.Starts) > 0 {
-		effects.Text = fmt.Sprint(check.CountEffects(r.round.Trace, r.life))
-		if r.isForeign {
-			attempts.Text = r.attemptsText()
+		recovery.Recovery, recovery.Text = recoveryOf(seen.journal).label()
+		attempts.Text = cmp.Or(strings.Join(seen.hit.Attempts, ", "), "-")
+		effects.Text = "unseen"
+	default:
+		recovery.Runs = 1
+		recovery.Recovery = run.Recovery
+		recovery.Text = recoveryText(run)
+		attempts.Text = fmt.Sprint(run.Trace.Count(history.HandlerStart))
+		if check.HasNoLimit(run.Trace, q) {
+			attempts.Text += ", no limit seen"
+		} else if row.Trial.Experiment.EveryTime {
+			attempts.Text += ", then none"
 		}
 	}
-	isCompared := slices.ContainsFunc(slices.Concat(r.Result.Checks, r.accepted), func(c reports.Check) bool { return c.Statement == check.DataStatement })
-	isCompared = isCompared && (r.round == nil || r.round.Trace.FirstRefusal() < 0)
-	row := []crashtable.Cell{recovery, attempts, effects}
-	for _, collection := range collections {
-		cell := harmCell(collection, collections, []singleRun{*r.asRun()})
-		if cell.Text == "ok" && (r.Result.Skipped != "" || !isCompared) {
-			cell.Text = "-"
-		}
-		row = append(row, cell)
+	if seen != nil && seen.sawHandlers {
+		effects.Text = fmt.Sprint(seen.hit.Effects)
+	} else if row.HasRun() && len(q.Starts) > 0 {
+		effects.Text = fmt.Sprint(check.CountEffects(run.Trace, q))
 	}
-	others := slices.DeleteFunc(slices.Concat(r.Result.Checks, r.accepted), func(c reports.Check) bool { return c.Statement == check.DataStatement })
+	cells := []crashtable.Cell{recovery, attempts, effects}
+	for _, source := range sources {
+		cells = append(cells, harmCell(source, sources, []check.Row{*row}))
+	}
+	held := slices.DeleteFunc(heldIn(row), func(c reports.Check) bool { return c.Statement == dataStatement || c.Vacuous() || row.Open != "" })
+	findings := slices.DeleteFunc(slices.Clone(row.Findings), func(f check.Finding) bool { return f.Subject != "" })
 	for _, column := range guaranteeColumns {
-		isOwn := func(c reports.Check) bool { return keyOf(&c) == column.id || keyOf(&c) == column.name }
-		own := slices.DeleteFunc(slices.Clone(others), func(c reports.Check) bool { return !isOwn(c) })
-		others = slices.DeleteFunc(others, isOwn)
-		row = append(row, r.verdictCell(column.name, own))
+		isHeld := func(c reports.Check) bool { return c.ID == column.id || c.Name == column.name }
+		isOwn := func(f check.Finding) bool { return f.Kind == column.id || f.Kind == column.name }
+		own := slices.DeleteFunc(slices.Clone(findings), func(f check.Finding) bool { return !isOwn(f) })
+		cells = append(cells, verdictCell(column.name, own, slices.ContainsFunc(held, isHeld)))
+		findings, held = slices.DeleteFunc(findings, isOwn), slices.DeleteFunc(held, isHeld)
 	}
-	row = append(row, r.verdictCell(allElse, others))
-	for i := range row {
-		row[i].Window = r.window
-	}
-	return row
+	return append(cells, verdictCell(allElse, findings, len(held) > 0))
 }
 
-func (r *Report) recoveryText() string {
+func recoveryText(run *history.Run) string {
 	switch {
-	case r.round.Trace.FirstFault() < 0:
+	case run.Trace.FirstFault() < 0:
 		return "no fault"
-	case !r.round.Settled:
+	case !run.Settled:
 		return "never"
 	}
-	return fmt.Sprintf("%.1fs", r.round.Recovery.Seconds())
+	return fmt.Sprintf("%.1fs", run.Recovery.Seconds())
 }
 
-// attemptsText also says whether the queue has stopped a job that never succeeds.
-func (r *Report) attemptsText() string {
-	switch {
-	case r.window != rows.CrashEveryTime && r.window != rows.ErrorEveryTime:
-		return fmt.Sprint(r.attempts())
-	case check.HasNoLimit(r.round.Trace, r.life):
-		return fmt.Sprint(r.attempts(), ", no limit seen")
-	}
-	return fmt.Sprint(r.attempts(), ", then none")
-}
-
-// verdictCell joins some checks. None of them is "ok" in a run that was skipped.
-func (r *Report) verdictCell(column string, checks []reports.Check) crashtable.Cell {
+// verdictCell joins some findings. isChecked says that a check of the column has had a case.
+func verdictCell(column string, findings []check.Finding, isChecked bool) crashtable.Cell {
 	cell := crashtable.Cell{Fault: column, Text: "-"}
-	for _, c := range checks {
-		switch {
-		case slices.ContainsFunc(r.accepted, func(known reports.Check) bool { return known.Title() == c.Title() }):
-			cell.Text = "violated*" // the known failures come last
-		case len(c.Violations) > 0:
-			return crashtable.Cell{Fault: column, Text: "VIOLATED", Invariant: c.Title(), What: c.Violations[0].What}
-		case r.Result.Skipped == "" && (c.Exercise == nil || !c.Exercise.Vacuous()):
-			cell.Text = "ok"
+	if isChecked {
+		cell.Text = "ok"
+	}
+	for _, f := range findings {
+		if f.Known == "" {
+			return crashtable.Cell{Fault: column, Text: "VIOLATED", Invariant: f.Name(), What: f.What}
 		}
+		cell.Text = "violated*"
 	}
 	return cell
+}
+
+func windowCells(group []check.Row, sources []string) []crashtable.Cell {
+	count := crashtable.Cell{Fault: "runs", Plans: len(group)}
+	for _, row := range group {
+		if row.Open == "" {
+			count.Runs++
+		}
+	}
+	count.Text = fmt.Sprintf("%d of %d", count.Runs, count.Plans)
+	cells := []crashtable.Cell{count}
+	for _, column := range append(slices.Clip(sources), allElse) {
+		cells = append(cells, harmCell(column, sources, group))
+	}
+	return cells
+}
+
+// sourceOf returns the collection or the call that a subject belongs to, or "".
+func sourceOf(subject string, sources []string) (source string) {
+	for _, each := range sources {
+		if check.IsWithin(subject, each) && len(each) > len(source) {
+			source = each
+		}
+	}
+	return source
+}
+
+// harmCell sums up the findings of some runs in a source's column, or in allElse.
+func harmCell(column string, sources []string, group []check.Row) crashtable.Cell {
+	const shown = 2
+	cell := crashtable.Cell{Fault: column, Text: "-"}
+	var labels []string
+	faultsOf := map[string][]string{}
+	for _, row := range group {
+		if row.HasRun() && row.Open == "" && (row.IsCompared || column == allElse) {
+			cell.Text = "ok"
+		}
+		for _, f := range row.Findings {
+			if cmp.Or(sourceOf(f.Subject, sources), allElse) != column {
+				continue
+			}
+			cell.Outcome = cmp.Or(cell.Outcome, f.Kind)
+			field := strings.Replace(strings.TrimPrefix(f.Subject, column), ".", " ", 1)
+			label := f.Kind + field + "*"
+			if f.Known == "" {
+				label = strings.ToUpper(f.Kind) + field
+				cell.Invariant = cmp.Or(cell.Invariant, f.Name())
+				cell.What = cmp.Or(cell.What, f.What)
+			}
+			if !slices.Contains(labels, label) {
+				labels = append(labels, label)
+			}
+			kind, position := row.Trial.Fault()
+			if fault := fmt.Sprint(kind, " ", position); kind != "" && !row.Trial.IsRow && !slices.Contains(faultsOf[label], fault) {
+				faultsOf[label] = append(faultsOf[label], fault)
+			}
+		}
+	}
+	for i, label := range labels {
+		if all := faultsOf[label]; len(all) > 0 {
+			labels[i] += " (" + strings.Join(firstOf(all, shown), ", ") + ")"
+		}
+	}
+	cell.Text = cmp.Or(strings.Join(firstOf(labels, shown+1), "; "), cell.Text)
+	return cell
+}
+
+// firstOf shortens a list, and says how much it has left out.
+func firstOf(all []string, count int) []string {
+	if len(all) <= count {
+		return all
+	}
+	return append(slices.Clip(all[:count]), fmt.Sprintf("and %d more", len(all)-count))
 }

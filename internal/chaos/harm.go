@@ -4,13 +4,11 @@ package chaos
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/check"
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
@@ -25,6 +23,7 @@ var harms = map[string]string{
 	check.Doubled: "a write is doubled",
 	check.Undone:  "work is left undone",
 	check.Changed: "the data differs",
+	check.Extra:   "a fault leads to a further call",
 
 	"I1":  "an event is never handled",
 	"I2":  "an event is queued twice",
@@ -45,68 +44,67 @@ var harms = map[string]string{
 	check.NextAttempt:  "the queue's retry is missing or doubled",
 	check.AttemptLimit: "the queue ignores its limit of attempts after a crash",
 
-	"closing":              "a deployment repeats or delays an event",
+	check.Closing:          "a deployment repeats or delays an event",
 	"fairness":             "a failing topic keeps a healthy one waiting",
 	"recovery in time":     "events are left undone",
 	"as in the simulation": "an event has other attempts or effects than it should",
 }
 
-// explain rewrites the violations of a service's round, and gives each the line that accepts it.
-func explain(result *reports.Result, round *player.Round, window string, known *Known) {
-	if result.Failed == 0 {
-		return
+// dataStatement is that of each check of the data.
+const dataStatement = "The service's documents and calls are those of a run without a fault, apart from IDs and times."
+
+// explain words a finding about a service, and adds its fix and the line that accepts it. seen is
+// nil unless the workers follow the protocol.
+func (c *Config) explain(f check.Finding, window string, seen *observed) reports.Check {
+	explained := reports.Check{Name: f.Name(), Statement: cmp.Or(check.Statements[f.Kind], dataStatement)}
+	explained.Violations = []reports.Violation{{What: f.What, Story: strings.Join(f.Diff, "\n")}}
+	if f.Check != nil {
+		explained = *f.Check
+		explained.Violations = slices.Clone(explained.Violations)
 	}
-	outcomes := scenarios.Outcomes(round.Journal)
-	for i := range result.Checks {
-		c := &result.Checks[i]
-		key, subject, ofData := check.SplitHarm(c)
-		if !ofData {
-			key = keyOf(c)
-		}
-		harm := harms[key]
-		if ofData && state.HostOf(subject) != "" {
-			harm = strings.Replace(harm, "a write", "a call", 1)
-		}
-		if !ofData && slices.ContainsFunc(outcomes, func(o scenarios.Outcome) bool { return o.Effects > 1 }) {
-			harm += ", and an effect has happened twice"
-		}
-		for k := range c.Violations {
-			v := &c.Violations[k]
-			var where []string
-			if topics := topicsOf(v, round.Journal, outcomes); len(topics) > 0 {
-				where = append(where, "topic "+strings.Join(topics, " or "))
-			}
-			if process := processOf(v, round.Journal); process != "" {
-				where = append(where, process)
-			}
-			if len(where) > 0 {
-				v.What = fmt.Sprintf("%s (%s): %s", harm, strings.Join(where, ", "), v.What)
-			} else {
-				v.What = harm + ": " + v.What
-			}
-			v.What = redact.Known(v.What)
-			v.Harm = harm
-			if ofData {
-				v.Harm += ": " + subject
-			}
-			v.Fix = check.FixOf(c, result.Checks, &round.Run, round.Foreign)
-			if v.Fix != "" {
-				v.Story += "\nfix: " + v.Fix
-			}
-			v.Story = strings.TrimSpace(redact.Known(v.Story)+"\n"+known.advice(lineOf(c, window))) + "\n"
-		}
+	if c.Service.IsBuiltIn() {
+		return explained
 	}
+	harm := harms[f.Kind]
+	if state.HostOf(f.Subject) != "" {
+		harm = strings.Replace(harm, "a write", "a call", 1)
+	}
+	var outcomes []scenarios.Outcome
+	if seen != nil {
+		outcomes = scenarios.Outcomes(seen.journal)
+	}
+	if f.Subject == "" && slices.ContainsFunc(outcomes, func(o scenarios.Outcome) bool { return o.Effects > 1 }) {
+		harm += ", and an effect has happened twice"
+	}
+	for i := range explained.Violations {
+		v := &explained.Violations[i]
+		v.What = redact.Known(harm + whereOf(v, seen, outcomes) + ": " + v.What)
+		v.Harm = strings.TrimSuffix(harm+": "+f.Subject, ": ")
+		v.Fix = f.Fix
+		if v.Fix != "" {
+			v.Story += "\nfix: " + v.Fix
+		}
+		v.Story = strings.TrimSpace(redact.Known(v.Story)+"\n"+c.Known.Advice(f.Line(window))) + "\n"
+	}
+	return explained
 }
 
-// addTimeline adds the trace to the last failure of a round, so that it is told once. An invariant
-// of the protocol has its page instead.
-func addTimeline(result *reports.Result, round *player.Round) {
-	for _, c := range slices.Backward(result.Checks) {
-		if check.IsViolated(c) && (c.Statement == check.DataStatement || check.IsGuarantee(keyOf(&c))) {
-			c.Violations[0].Story += slices.Concat(round.Trace, round.Probe).Timeline()
-			return
-		}
+// whereOf names the topic and the process of a violation, in parentheses.
+func whereOf(v *reports.Violation, seen *observed, outcomes []scenarios.Outcome) string {
+	if seen == nil {
+		return ""
 	}
+	var where []string
+	if topics := topicsOf(v, seen.journal, outcomes); len(topics) > 0 {
+		where = append(where, "topic "+strings.Join(topics, " or "))
+	}
+	if process := processOf(v, seen.journal); process != "" {
+		where = append(where, process)
+	}
+	if len(where) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(where, ", ") + ")"
 }
 
 // topicsOf returns the topic of a document that the violation names. Without one, it returns those

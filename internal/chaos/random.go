@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
 	"github.com/fencepost-sim/fencepost/internal/chaos/storm"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -18,8 +19,8 @@ import (
 // randomRun collects the rounds of a run with random faults.
 type randomRun struct {
 	*Report
-	out  io.Writer
-	save func(round *storm.Round, record []byte) (path string, err error)
+	config *Config
+	out    io.Writer
 
 	events     int
 	injected   []faults.Fault
@@ -36,9 +37,11 @@ func (r *randomRun) addRound(round *storm.Round) error {
 		return e.Kind == journal.FaultStruck && strings.HasPrefix(j.ProcessName(e.Process), "worker-")
 	})
 	r.vitals = append(r.vitals, round.Vitals)
-	result, accepted := r.judgeRound(round.Round, "")
+	r.stall = max(r.stall, round.Slow)
+	known := len(r.accepted)
+	result := r.judge(round)
 	verdict := "everything holds"
-	if len(accepted) > 0 {
+	if len(r.accepted) > known {
 		verdict = "only known failures"
 	}
 	r.uncompared = round.Data.Unlisted
@@ -65,6 +68,25 @@ func (r *randomRun) addRound(round *storm.Round) error {
 	return err
 }
 
+// judge returns the result of a round without its known failures.
+func (r *randomRun) judge(round *storm.Round) reports.Result {
+	var checks []reports.Check
+	for _, c := range r.checksOf(round.Round) {
+		f, isFailed := check.FindingOf(c)
+		if !isFailed {
+			checks = append(checks, c)
+			continue
+		}
+		c = r.config.explain(f, "", &observed{journal: round.Journal})
+		if line := r.config.Known.Accepting(f.Name(), ""); line != "" {
+			r.accept(c, line)
+		} else {
+			checks = append(checks, c)
+		}
+	}
+	return r.resultWith(checks)
+}
+
 // keep saves a failed round, since its timing cannot be replayed.
 func (r *randomRun) keep(round *storm.Round, result reports.Result) (path string, err error) {
 	file := fmt.Sprintf("round-%d.html", round.Number)
@@ -82,7 +104,7 @@ func (r *randomRun) keep(round *storm.Round, result reports.Result) (path string
 		return "", err
 	}
 	fmt.Fprintf(&record, "\njournal\n%s\n", strings.Join(round.Journal.Lines(), "\n"))
-	return r.save(round, record.Bytes())
+	return r.config.saveRound(round, record.Bytes())
 }
 
 // resources lists what a process holds, as far as it is known.

@@ -3,18 +3,14 @@ package chaos
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/chaos/player"
-	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
-	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
+	"github.com/fencepost-sim/fencepost/internal/chaos/study"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/properties"
@@ -28,33 +24,18 @@ type Report struct {
 	Result reports.Result // of all rounds
 	Pages  []Page
 
-	stall time.Duration // the longest, of the machine or the database
+	observer
 
 	// A scenario has one run, and the outcomes of the events that its fault has hit.
-	window   string // the row of a table
 	run      *scenarios.Run
 	outcomes []scenarios.Outcome
+	// A row of a table has its name, and the timeline of its run.
+	window, timeline string
 
-	// A service's row has a round, whose job has that life.
-	round *player.Round
-	life  *queue.Description
-	// isAbsent says that the queue has no such window. isSummary says that the report is no row.
-	isAbsent, isSummary bool
-	// isAtMostOnce says that the job's subscription allows no retry.
-	isAtMostOnce bool
-
-	ofService   bool
-	sawHandlers bool     // of the service, in some round
-	collections []string // the service's own, which are compared
-	isForeign   bool     // the service does not follow the protocol
-	known       *Known
 	accepted    []reports.Check // the failed checks that are known
 	knownLines  []string        // that have accepted those
-	assumptions []string        // see study.Study.Assumptions
-	doubt       string          // why a pass holds only in part, or ""
 	provisos    []string        // which end the line of a pass
 	connections []string        // see Config.connections
-	unknown     map[string]int  // the service's commands that were not recognized
 }
 
 // Page is the HTML page of a run or a round.
@@ -139,20 +120,26 @@ func (r *Report) inconclusive(reason string) {
 	}
 }
 
-// requireOneChecked makes the rows inconclusive if all are out of the service's reach, since they
-// would pass without having checked anything.
-func requireOneChecked(rows ...*Report) {
-	if slices.ContainsFunc(rows, func(r *Report) bool { return r.Holds() || r.Result.Fails() }) {
-		return
+// accept keeps a known failure out of the result, so that it does not look like a check that has
+// passed.
+func (r *Report) accept(c reports.Check, line string) {
+	r.accepted = append(r.accepted, c)
+	if !slices.Contains(r.knownLines, line) {
+		r.knownLines = append(r.knownLines, line)
 	}
-	for _, r := range rows {
-		r.inconclusive(strings.TrimPrefix(r.Result.Skipped, notCheckedPrefix))
+}
+
+// knownNote names the known failures of a report, or is empty.
+func (r *Report) knownNote() string {
+	if len(r.knownLines) == 0 {
+		return ""
 	}
+	return "known failure: " + strings.Join(r.knownLines, "; known failure: ")
 }
 
 // unlessInconclusive returns the error, unless it only makes the run inconclusive.
 func (r *Report) unlessInconclusive(ctx context.Context, err error) error {
-	why := whyInconclusive(ctx, err)
+	why := study.WhyInconclusive(ctx, err)
 	if why == "" {
 		return err
 	}
@@ -160,28 +147,22 @@ func (r *Report) unlessInconclusive(ctx context.Context, err error) error {
 	return nil
 }
 
-// whyInconclusive returns "" for no error, and for one that leaves nothing to report. After Ctrl-C
-// the runs so far still count.
-func whyInconclusive(ctx context.Context, err error) string {
-	switch {
-	case err != nil && ctx.Err() != nil:
-		return "interrupted"
-	case errors.Is(err, rig.ErrInconclusive):
-		return strings.TrimPrefix(err.Error(), inconclusivePrefix)
+// resultWith returns the result of one run, without adding it to the report.
+func (r *Report) resultWith(checks []reports.Check) reports.Result {
+	result := r.Result
+	result.Runs, result.Failed, result.Checks = 1, 0, checks
+	for _, c := range checks {
+		for i := range c.Violations {
+			c.Violations[i].Reproduce = result.Reproduce
+			result.Failed = 1
+		}
 	}
-	return ""
+	return result
 }
 
-// judge checks the invariants with the IDs, or all for nil, after the checks that the caller has
-// made.
-func (r *Report) judge(j *journal.Journal, ids []string, first ...reports.Check) reports.Result {
-	result := r.Result
-	result.Runs, result.Failed, result.Checks = 1, 0, first
-	var verdicts []properties.Verdict
-	if ids == nil || len(ids) > 0 {
-		verdicts = properties.Check(j)
-	}
-	for _, verdict := range verdicts {
+// invariantChecks checks the invariants with the IDs, or all for nil.
+func invariantChecks(j *journal.Journal, ids []string) (checks []reports.Check) {
+	for _, verdict := range properties.Check(j) {
 		p := verdict.Property
 		if ids != nil && !slices.Contains(ids, p.ID) {
 			continue
@@ -189,16 +170,11 @@ func (r *Report) judge(j *journal.Journal, ids []string, first ...reports.Check)
 		c := reports.Check{ID: p.ID, Name: p.Name, Statement: p.Statement, Notes: verdict.Notes}
 		c.Exercise = new(verdict.Exercise())
 		for _, v := range verdict.Violations {
-			c.Violations = append(c.Violations, reports.Violation{
-				What: v.What, Step: v.Step, Time: v.Time, Reproduce: result.Reproduce,
-			})
+			c.Violations = append(c.Violations, reports.Violation{What: v.What, Step: v.Step, Time: v.Time})
 		}
-		result.Checks = append(result.Checks, c)
+		checks = append(checks, c)
 	}
-	if result.Status() == reports.Violated {
-		result.Failed = 1
-	}
-	return result
+	return checks
 }
 
 // recoveryCheck fails if deliveries were still pending when the run stopped waiting.
@@ -237,16 +213,7 @@ func (r *Report) conclude(out io.Writer) error {
 }
 
 // limits returns a sentence, without its full stop, for each thing that the run could not observe.
-func (r *Report) limits() (all []string) {
-	if r.stall > 0 {
-		all = append(all, fmt.Sprintf("The machine or the database stalled for up to %v. "+
-			"Timing checks are relaxed around a stall", r.stall.Round(time.Millisecond)))
-	}
-	if r.ofService && !r.sawHandlers && !r.isForeign {
-		all = append(all, "Handlers were not judged: "+invisibleHandlers)
-	}
-	return append(all, r.connections...)
-}
+func (r *Report) limits() []string { return append(r.observer.limits(), r.connections...) }
 
 // printRemarks says what limits the verdict on the results.
 func (r *Report) printRemarks(out io.Writer, results ...reports.Result) {
@@ -271,9 +238,6 @@ func (r *Report) verdict() string {
 	verdict := "IT HOLDS: no check has failed"
 	if len(r.accepted) > 0 {
 		verdict = "IT HOLDS, apart from its known failures"
-	}
-	if r.doubt != "" {
-		verdict = strings.Replace(verdict, "HOLDS", "HOLDS ONLY IN PART", 1) + ". " + r.doubt
 	}
 	return strings.Join(append([]string{verdict}, r.provisos...), ". ")
 }

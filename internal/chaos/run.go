@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/check"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
@@ -36,10 +37,10 @@ type Config struct {
 	MongoDB  string // see CheckMongoDB
 	Mutant   string // enabled in the built-in worker
 	Save     string // the directory for the records of failed rounds
-	Known    Known
+	Known    check.Known
 	Parallel int    // how many trials run at once; zero for the default
 	Again    string // the command that repeats the run; Run redacts it
-	// Progress, if set, gets the line of each finished run or round, in place of the output.
+	// Progress, if set, gets what is said while the runs go on, in place of the output.
 	Progress io.Writer
 }
 
@@ -84,9 +85,8 @@ func (c *Config) open(ctx context.Context, skips bool) (options player.Options, 
 
 func (c *Config) newReport() *Report {
 	return &Report{
-		Result:    reports.Result{Kind: "chaos", Name: c.name(), Checks: []reports.Check{}, Reproduce: c.Again},
-		ofService: !c.Service.IsBuiltIn(),
-		known:     &c.Known,
+		Result:   reports.Result{Kind: "chaos", Name: c.name(), Checks: []reports.Check{}, Reproduce: c.Again},
+		observer: observer{ofService: !c.Service.IsBuiltIn()},
 	}
 }
 
@@ -100,15 +100,17 @@ func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
 	report := c.newReport()
 	var warnings warnings
 	options.Warn = warnings.add
-	options.Hint = firstOnly(masked{cmp.Or(c.Progress, out)})
+	options.Hint = firstOnly(newProgress(cmp.Or(c.Progress, out)).say)
 	c.introduce(out, db.description)
 	err = c.inject(ctx, options, out, report)
 	if err := db.close(); err != nil {
 		report.warn("could not stop the database: " + err.Error())
 	}
 	warnings.moveTo(report)
-	report.countUnknown()
-	report.provisos = c.provisos(report.assumptions)
+	report.warnOfUnknown(report.warn)
+	if report.provisos == nil {
+		report.provisos = c.provisos(nil)
+	}
 	report.connections = c.connections()
 	if note := report.knownNote(); note != "" {
 		report.warn(note)
@@ -148,10 +150,10 @@ func (m masked) Write(text []byte) (int, error) {
 	return len(text), err
 }
 
-// firstOnly returns a function that prints a line, at its first call.
-func firstOnly(out io.Writer) func(line string) {
+// firstOnly returns a function that says a line, at its first call.
+func firstOnly(say func(line string)) func(line string) {
 	var once sync.Once
-	return func(line string) { once.Do(func() { fmt.Fprintln(out, line) }) }
+	return func(line string) { once.Do(func() { say(line) }) }
 }
 
 // warnings collects those of runs that go on side by side.
@@ -225,7 +227,7 @@ func (c *Config) inject(ctx context.Context, options player.Options, out io.Writ
 	switch {
 	case c.Scenario == nil:
 		options.Say = out
-		random := &randomRun{Report: r, out: masked{cmp.Or(c.Progress, out)}, save: c.saveRound}
+		random := &randomRun{Report: r, config: c, out: masked{cmp.Or(c.Progress, out)}}
 		if err := storm.Run(ctx, options, c.Plan, random.addRound); err != nil {
 			return err
 		}
@@ -239,45 +241,39 @@ func (c *Config) inject(ctx context.Context, options player.Options, out io.Writ
 		return err
 	}
 	r.judgeScenario(result)
-	return r.printRun(out, c.Scenario)
+	return r.printRun(out, c.Scenario, false)
 }
 
-func (c *Config) openStudy(ctx context.Context, options player.Options, progress io.Writer) (*study.Study, error) {
-	return study.Open(ctx, study.Options{Options: options, Workers: c.Plan.Workers, Parallel: c.Parallel}, progress)
-}
-
-// tryScenario waits longer for its fault than a table does: a handler that the run cannot fail may
-// fail by itself.
+// tryScenario runs one row of a service's table. It waits longer for its fault than a table does: a
+// handler that the run cannot fail may fail by itself.
 func (c *Config) tryScenario(ctx context.Context, options player.Options, out io.Writer, r *Report) error {
 	if err := rows.CheckScenario(c.Scenario.Name); err != nil {
 		return err
 	}
-	service, err := c.openStudy(ctx, options, io.Discard)
+	result, err := c.study(ctx, study.Options{
+		Options: options, Only: c.Scenario.Name, Patience: c.Plan.Duration, NeedsProtocol: true,
+		Status: func(string) {}, Found: func(check.Row) {},
+	})
 	if err != nil {
 		return err
 	}
-	defer service.Close()
-	if !service.Queue().IsProtocol() {
-		return fmt.Errorf(`the scenarios are those of the protocol, which your service does not follow: %s; use "simrun table --worker"`,
-			service.Queue().Foreign)
+	template := r.Result
+	*r = *result.Reports[0]
+	r.Result.Name, r.Result.Reproduce = template.Name, template.Reproduce
+	r.window = ""
+	r.observer = result.observer
+	r.provisos = result.provisos
+	for _, gap := range result.verdict.Gaps {
+		if gap.Known == "" && (c.Service.Load == "" || gap.Name == c.Scenario.Name || gap.IsFinal) {
+			r.inconclusive(gap.Why)
+		} else {
+			r.warn(gap.Name + ": " + gap.Why)
+		}
 	}
-	trial := rows.Named(service.Rows(), c.Scenario.Name)
-	trial.Patience = c.Plan.Duration
-	round, checks, err := service.Try(trial)
-	if err != nil {
-		return err
+	if r.run == nil {
+		return nil
 	}
-	r.collections = service.Collections
-	r.life = service.Queue()
-	r.assumptions = service.Assumptions()
-	r.judgeRow(trial, round, checks)
-	if why := service.Uncompared(); why != "" && c.Service.Load == "" {
-		r.inconclusive(why)
-	} else if why != "" {
-		r.warn(why)
-	}
-	requireOneChecked(r)
-	return r.printRun(out, c.Scenario)
+	return r.printRun(out, c.Scenario, len(result.verdict.Compared) > 0)
 }
 
 func (c *Config) saveRound(round *storm.Round, record []byte) (path string, err error) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/chaos/check"
 	"github.com/fencepost-sim/fencepost/internal/chaos/storm"
+	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -25,24 +25,28 @@ func (r *Report) judgeScenario(run *storm.Result) {
 	if slices.ContainsFunc(run.Unstruck, func(f faults.Fault) bool { return f.Kind == faults.Drop }) {
 		r.inconclusive("no worker got a notification that could be dropped")
 	}
-	expected := r.expectedCheck(run.Unexpected(), run.Slow, run.Workload.LockTimeout)
+	expected, open := expectedCheck(run.Unexpected(), run.Slow, run.Workload.LockTimeout)
+	if open != "" {
+		r.inconclusive(open)
+	}
 	expected.Violations = append(recoveryCheck(run.Settled).Violations, expected.Violations...)
-	r.Result = r.judge(run.Journal, nil, expected)
+	r.Result = r.resultWith(append([]reports.Check{expected}, invariantChecks(run.Journal, nil)...))
 	r.keepRun(run.Run, scenarios.Outcomes(run.Journal)...)
 }
 
-// expectedCheck fails for the differences from a scenario's outcome.
-func (r *Report) expectedCheck(differences []string, stall, lease time.Duration) reports.Check {
-	c := reports.Check{Name: "as in the simulation", Statement: "The outcome matches the scenario."}
+// expectedCheck fails for the differences from a scenario's outcome. open says why it has no
+// answer.
+func expectedCheck(differences []string, stall, lease time.Duration) (c reports.Check, open string) {
+	c = reports.Check{Name: "as in the simulation", Statement: "The outcome matches the scenario."}
 	for _, difference := range differences {
 		// A stall that can cost a lease is one more fault, which the scenario does not expect.
 		if stall > lease/2 {
-			r.inconclusive("a stall may have changed the outcome: " + difference)
+			open = "a stall may have changed the outcome: " + difference
 		} else {
 			c.Violations = append(c.Violations, reports.Violation{What: difference})
 		}
 	}
-	return c
+	return c, open
 }
 
 // keepRun keeps the only run of a report that has been judged.
@@ -53,7 +57,7 @@ func (r *Report) keepRun(run *scenarios.Run, outcomes ...scenarios.Outcome) {
 }
 
 // printRun prints the timeline and the checks of a scenario's run.
-func (r *Report) printRun(out io.Writer, s *scenarios.Scenario) error {
+func (r *Report) printRun(out io.Writer, s *scenarios.Scenario, isCompared bool) error {
 	if err := reports.Timeline(out, r.run.Journal); err != nil {
 		return err
 	}
@@ -64,7 +68,7 @@ func (r *Report) printRun(out io.Writer, s *scenarios.Scenario) error {
 			fmt.Fprintf(out, "handler starts: %d, side effects: %d, idempotency keys: %d, attempts: %s, delivery: %s\n\n",
 				e.Starts, e.Effects, len(e.Keys), strings.Join(e.Attempts, ", "), e.Status)
 		}
-	case s.Name == "crash-after-side-effect" && r.Result.Skipped == "" && len(r.collections) == 0:
+	case s.Name == "crash-after-side-effect" && r.Result.Skipped == "" && !isCompared:
 		fmt.Fprint(out, "The handler ran twice for one event. Only your service knows whether its effect happened twice.\n\n")
 	}
 	fmt.Fprint(out, reports.PassedLines(r.Result.Checks))
@@ -72,12 +76,19 @@ func (r *Report) printRun(out io.Writer, s *scenarios.Scenario) error {
 		for _, line := range violationLines(c) {
 			fmt.Fprintf(out, "  FAIL  %s\n", line)
 		}
-		if check.IsViolated(c) {
+		if isViolated(c) {
 			printStory(out, c)
 		}
 	}
 	_, err := fmt.Fprint(out, "\n", recoveryOf(r.run.Journal))
 	return err
+}
+
+// printStory prints the details of a check's first violation: the values, and how to accept it.
+func printStory(out io.Writer, c reports.Check) {
+	for line := range strings.Lines(c.Violations[0].Story) {
+		fmt.Fprint(out, "        ", inert.Text(line))
+	}
 }
 
 // recovery is a run's first fault, and the end of its last delivery.

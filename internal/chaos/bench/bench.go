@@ -6,11 +6,11 @@ package bench
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
@@ -30,16 +30,18 @@ type Bench struct {
 	trial   atomic.Pointer[rows.Trial]
 	stage   atomic.Pointer[stage] // of the current load; nil before the first
 	log     log
+	records *records
+	workers int
 
-	// Only the goroutine that drives the bench uses these.
-	baseline map[string]rig.Documents // see takeBaseline; nil for a collection that is too large
-	expiring expiring
-	isUsed   bool // a trial has run
+	// Only the goroutine that drives the bench uses these. See pace.
+	isIdling           bool
+	pacedAt, calmUntil time.Duration
 }
 
-// Open starts the workers of options.Service. The first bench of a profile learns what they poll.
+// Open prepares the workers of options.Service. The first bench of a profile learns what they do
+// without a job.
 func Open(ctx context.Context, options player.Options, workers int, profile *Profile) (_ *Bench, err error) {
-	b := &Bench{service: options.Service, profile: profile}
+	b := &Bench{service: options.Service, profile: profile, workers: workers}
 	b.trial.Store(&rows.Trial{})
 	options.HasTrials = true
 	options.Names = &profile.names
@@ -47,6 +49,8 @@ func Open(ctx context.Context, options player.Options, workers int, profile *Pro
 		return nil, err
 	}
 	b.run.Pace = b.pace
+	b.run.LimitWorkers(0)
+	b.records = newRecords(&mongoStore{run: b.run})
 	if err := b.warmUp(); err != nil {
 		return nil, errors.Join(err, b.run.Close())
 	}
@@ -58,14 +62,19 @@ func Open(ctx context.Context, options player.Options, workers int, profile *Pro
 func (b *Bench) Queue() *queue.Description { return b.profile.Queue() }
 
 // Jobs returns the number of events in each topic of the current trial.
-func (b *Bench) Jobs() int { return max(1, b.trial.Load().Events) }
+func (b *Bench) Jobs() int { return b.trial.Load().Jobs() }
 
 // IsOfProtocol reports whether a collection is one of the protocol's.
-func (b *Bench) IsOfProtocol(collection string) bool { return b.run.Journal.Owns(collection) }
+func (b *Bench) IsOfProtocol(collection string) bool {
+	return !b.run.IsForeign() && b.run.Journal.Owns(collection)
+}
 
 // Close stops the workers, and drops a database that the user has not named.
 func (b *Bench) Close() error {
-	if b.run.Context.Err() == nil {
+	if s := b.stage.Load(); s != nil {
+		s.over.set()
+	}
+	if b.run.Context.Err() == nil && !b.run.Skips() { // a server of its own ends with the bench
 		b.stopAll()
 	}
 	return b.run.Close()
@@ -119,6 +128,9 @@ func (b *Bench) Try(trial rows.Trial) (*player.Round, error) {
 // begin waits for the workers, and plans the trial's faults.
 func (b *Bench) begin(trial *rows.Trial) error {
 	r := b.run
+	if err := b.staff(trial.IsAlone); err != nil {
+		return err
+	}
 	await := r.AwaitWorkers
 	if trial.Drops() {
 		await = r.AwaitStreams
@@ -143,6 +155,7 @@ func (b *Bench) begin(trial *rows.Trial) error {
 
 func (b *Bench) finish(hasSettled bool) (*player.Round, error) {
 	r := b.run
+	b.stage.Load().over.set()
 	timeout := r.RecoveryLimit()
 	if !hasSettled {
 		timeout = 0 // it has passed already
@@ -158,29 +171,27 @@ func (b *Bench) finish(hasSettled bool) (*player.Round, error) {
 // worker that has had a fault, or nil.
 func (b *Bench) describe(trial *rows.Trial, round *player.Round) (victim *rig.Program) {
 	s := b.stage.Load()
-	s.update(func() { s.isOver = true })
+	active := b.log.times().active
 	round.Trace, victim = b.log.take()
 	round.TriedFairness, round.Starved = s.fairness()
-	round.IsFirst = !b.isUsed
-	b.isUsed = true
+	round.HasRival = s.Kind == faults.Freeze && s.rival.isSet()
 	running, _ := b.run.RunningWorkers()
 	round.Watches = slices.ContainsFunc(running, (*player.Process).Watches)
-	round.Takeover = b.Queue().Takeover(round.Trace)
 	if fault := round.Trace.FirstFault(); fault >= 0 {
-		round.Recovery = max(0, b.log.times().active-round.Trace[fault].At)
+		round.Recovery = max(0, active-round.Trace[fault].At)
 	}
 	switch hasFault := len(round.Faults) > 0; {
-	case hasFault && s.CrashesAfterError && !s.current().hasCrashed:
+	case hasFault && s.CrashesAfterError && s.holds(func() bool { return !s.hasCrashed }):
 		round.Absent = "the queue records no error, and waits for the lease to expire"
-	case hasFault && s.AtStart == rows.OutlivesLease && !s.current().hasRival:
-		round.Unreached = fmt.Sprintf("no other worker took the job within %v", b.patience().Round(time.Second))
 	case hasFault:
 	case trial.Skews:
 		round.Unreached = "the publisher has written no reading of its clock"
 	case s.RefusesPolls:
 		round.Unreached = "no worker has polled"
-	case s.AtStart != 0:
-		round.Unreached = "no handler has started"
+	case trial.Experiment.At != "":
+		round.Unreached = "no worker has taken the step " + s.At
+	case trial.Drops() && !round.Watches:
+		round.Absent = rows.NoStream
 	case trial.Drops():
 		round.Unreached = "no worker got a notification"
 	case len(trial.Faults) > 0:
@@ -193,15 +204,14 @@ func (b *Bench) describe(trial *rows.Trial, round *player.Round) (victim *rig.Pr
 // polling. One healthy worker would otherwise hide that the others take no work.
 func (b *Bench) probe(trial *rows.Trial, round *player.Round, victim *rig.Program) error {
 	q := b.Queue()
-	if victim == nil || !round.Settled || len(q.Claims) == 0 || !trial.IsComparable() {
+	if victim == nil || !round.Settled || !trial.IsComparable() || (!round.Foreign && !trial.Probes) {
 		return nil
 	}
-	hasPendingWork := round.Foreign && trial.IsComplete != nil && !trial.IsComplete(round.Data)
-	if hasPendingWork || (!round.Foreign && !trial.Experiment.RefusesPolls) {
+	if round.Foreign && trial.IsComplete != nil && !trial.IsComplete(round.Data) { // work may be pending
 		return nil
 	}
 	var suspects []*rig.Program
-	if !trial.SparesVictim && trial.Events <= 1 {
+	if trial.Probes && trial.Events <= 1 {
 		suspects = append(suspects, victim)
 	}
 	running, _ := b.run.RunningWorkers()
@@ -219,7 +229,7 @@ func (b *Bench) probe(trial *rows.Trial, round *player.Round, victim *rig.Progra
 			return err
 		}
 		round.Probed = worker.Name
-		if !b.stage.Load().current().tookJob {
+		if !b.stage.Load().tookJob.isSet() {
 			round.Idled = b.patience().Round(time.Second)
 			round.Probe = append(history.Trace{offer}, next.Trace...)
 			break

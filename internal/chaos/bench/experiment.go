@@ -21,9 +21,21 @@ import (
 // fails. A handler that tries until it succeeds gets through.
 const maxRetries = 10
 
-// maxCallHold is how long an outside call is held, since its client would give up after a lease of
-// minutes.
-const maxCallHold = 4 * time.Second
+// maxHold is how long a step is held if its client must not give up meanwhile.
+const maxHold = 3 * time.Second
+
+// latch is an event that happens once.
+type latch struct {
+	context.Context
+	set context.CancelFunc
+}
+
+func newLatch() (l latch) {
+	l.Context, l.set = context.WithCancel(context.Background())
+	return l
+}
+
+func (l latch) isSet() bool { return l.Err() != nil }
 
 // stage is the state of an experiment while the events of one load are handled.
 type stage struct {
@@ -31,66 +43,85 @@ type stage struct {
 	script rows.Script
 	queue  *queue.Description
 	jobs   int // the number of handlers that the load starts without faults
+	// isScripted says that the refusal stands for a handler that fails by itself, and is no fault.
+	isScripted bool
+
+	// over ends all holds and faults. tookJob is for OnlyFor. rival says that another worker has
+	// the victim's job, and finished that the victim has sent its last step since its thaw.
+	over, tookJob, rival, thawed, finished latch
+	// mayRenew says that a write of a slow handler's worker can be a renewal, and renewed that one
+	// was.
+	mayRenew, renewed latch
 
 	mu       sync.Mutex
+	load     *queue.Load
 	attempts queue.AttemptCounter
+	reached  int             // how often the step of the fault has come
 	victim   *player.Process // the first that the experiment has hit
 	// failsAgain says how many retries within a failed handler fail too.
 	failsAgain map[*player.Process]int
-	delayed    map[*player.Process]bool // see Races
+	hasWorked  map[*player.Process]bool // since the fault
+	isFutile   map[string]bool          // the writes that have failed since the fault, as the claim of a taken lock does
 	refused    map[string]bool          // see RefusesPolls
-	lastHeld   chan struct{}            // see holdInOrder
 	failing    failingTopic
-	progress
-}
-
-// progress has what an experiment waits for.
-type progress struct {
+	isFrozen   bool
 	hasCrashed bool // see CrashesAfterError
-	tookJob    bool // see OnlyFor
-	isOver     bool // nothing is held any more
-	// The steps of OutlivesLease: another worker starts the job, the holder goes on, it sends the
-	// job's end, and the other worker goes on.
-	hasRival, isResumed, sentEnd, isRivalResumed bool
-}
-
-func (s *stage) update(change func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	change()
-}
-
-func (s *stage) current() progress {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.progress
-}
-
-// hasFailuresLeft reports whether the next handler of EveryTime would still have had its fault.
-func (s *stage) hasFailuresLeft() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.attempts.Started <= rows.MaxAttempts*s.jobs
 }
 
 func (b *Bench) newStage(trial *rows.Trial) *stage {
 	q := b.Queue()
-	return &stage{
-		Experiment: trial.Experiment, script: trial.Script, queue: q, jobs: max(1, q.Attempts) * max(1, trial.Events),
-		failsAgain: map[*player.Process]int{}, delayed: map[*player.Process]bool{}, refused: map[string]bool{},
+	s := &stage{
+		Experiment: trial.Experiment, script: trial.Script, queue: q, jobs: max(1, q.Attempts) * trial.Jobs(),
+		over: newLatch(), tookJob: newLatch(), rival: newLatch(), thawed: newLatch(), finished: newLatch(),
+		mayRenew: newLatch(), renewed: newLatch(), isFutile: map[string]bool{},
+		load: q.NewLoad(b.service.Ignored), failsAgain: map[*player.Process]int{}, hasWorked: map[*player.Process]bool{},
+		refused: map[string]bool{},
 	}
+	if s.script.Fails && !q.Posts && len(q.Starts) > 0 { // a handler that posts follows its script by itself
+		s.Experiment = rows.Experiment{Kind: faults.Refuse, Position: faults.Before, At: q.Starts[0]}
+		s.isScripted = true
+	}
+	return s
 }
 
-// hold waits until a condition holds, or the timeout has passed. Meanwhile the run cannot settle.
-func (b *Bench) hold(s *stage, timeout time.Duration, until func(progress) bool) (inTime bool) {
-	r := b.run
-	defer r.Disturb()()
-	for began := r.Now(); !until(s.current()); rig.Sleep(r.Context, rig.PollInterval/4) {
-		if r.Now()-began > timeout || r.Context.Err() != nil || s.current().isOver {
-			return false
-		}
+// holds evaluates a condition under the stage's lock.
+func (s *stage) holds(condition func() bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return condition()
+}
+
+// label takes a command that has run. Without a stage, all is background.
+func (s *stage) label(p *player.Process, step *history.Step) {
+	if s == nil {
+		step.IsBackground = true
+		return
 	}
-	return true
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.load.Label(keyOf(p), step)
+	s.isFutile[step.Name] = s.isFutile[step.Name] || (s.victim != nil && step.Fails)
+}
+
+// keyOf identifies an operating-system process.
+func keyOf(p *player.Process) string { return fmt.Sprint(p.Name, " ", p.Number) }
+
+// hold waits until one of some events has happened, the timeout has passed, or the trial is over.
+// Meanwhile the run cannot settle.
+func (b *Bench) hold(s *stage, timeout time.Duration, events ...<-chan struct{}) {
+	defer b.run.Disturb()()
+	ctx, cancel := context.WithCancel(b.run.Context)
+	defer cancel()
+	for _, event := range append(events, s.over.Done()) {
+		go func() {
+			select {
+			case <-event:
+				cancel()
+			case <-ctx.Done():
+			}
+		}()
+	}
+	b.run.Clock.Sleep(ctx, timeout)
 }
 
 // Around implements player.Director.
@@ -108,18 +139,213 @@ func (b *Bench) Around(ctx context.Context, op *player.Op, perform func() player
 	case s == nil || p.IsPublisher():
 	case s.refusesPoll(p, step.Name):
 		return p.Inject(faults.Refuse, faults.Before, step.Name)
-	case slices.Contains(s.queue.Starts, step.Name):
-		return b.atHandlerStart(ctx, s, op, perform)
-	case step.Writes && s.queue.Has(step.Collection):
-		return b.atQueueWrite(s, op, perform)
+	case step.Writes:
+		return b.aroundWrite(ctx, s, p, step, perform)
 	}
 	return perform()
+}
+
+func (b *Bench) aroundWrite(ctx context.Context, s *stage, p *player.Process, step *history.Step, perform func() player.Outcome) player.Outcome {
+	if s.OnlyFor != "" && p.Name != s.OnlyFor && step.Kind == history.Command && !s.tookJob.isSet() {
+		b.hold(s, player.StartTime+b.patience(), s.tookJob.Done())
+	}
+	attempt := 0
+	if s.holds(func() bool { return s.load.MayBeOfJob(keyOf(p), step) }) {
+		attempt = b.countAttempt(s, p, step)
+		b.schedule(s, p, step)
+		if s.strikes(p, step, true) {
+			return b.injectBefore(s, p, step)
+		}
+	}
+	result := perform()
+	life := s.queue.Life
+	if s.thawed.isSet() && step.Name == life[len(life)-1].Name && s.holds(func() bool { return p == s.victim }) {
+		s.finished.set()
+	}
+	if result != player.Answered || !step.IsWork() {
+		return result
+	}
+	if s.noteWork(p, step) {
+		return p.Inject(faults.Crash, faults.After, step.Name)
+	}
+	if s.strikes(p, step, false) {
+		result = b.injectAfter(s, p, step)
+	}
+	if attempt > 0 && attempt <= s.jobs {
+		b.holdHandler(ctx, s, p)
+	}
+	if p.IsDead() {
+		return player.Lost
+	}
+	return result
+}
+
+// countAttempt returns the number of the handler that a step starts, or 0.
+func (b *Bench) countAttempt(s *stage, p *player.Process, step *history.Step) (attempt int) {
+	s.mu.Lock()
+	if s.attempts.Observe(s.queue, keyOf(p), step) {
+		attempt = s.attempts.Started
+	}
+	s.mu.Unlock()
+	if attempt > 0 {
+		b.Record(p, history.Step{Kind: history.HandlerStart, Name: fmt.Sprint("the handler starts, attempt ", attempt)})
+	}
+	return attempt
+}
+
+// strikes reports whether a step gets the experiment's fault, before or after it runs.
+func (s *stage) strikes(p *player.Process, step *history.Step, isBefore bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if step.Name != s.At || isBefore != (s.Position == faults.Before) || s.over.isSet() {
+		return false
+	}
+	if s.failsAgain[p] > 0 {
+		s.failsAgain[p]--
+		return true
+	}
+	s.reached++
+	if s.reached <= s.Skips || (s.reached > s.Skips+1 && !(s.EveryTime && s.reached <= rows.MaxAttempts*s.jobs)) {
+		return false
+	}
+	if s.victim == nil {
+		s.victim = p
+	}
+	clear(s.hasWorked)
+	if s.Kind == faults.Refuse || s.Kind == faults.LoseReply {
+		s.failsAgain[p] = maxRetries
+	}
+	return true
+}
+
+// noteWork takes a step that has moved a job on. It reports whether the step has recorded the error
+// of CrashesAfterError.
+func (s *stage) noteWork(p *player.Process, step *history.Step) (crashes bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	q := s.queue
+	s.hasWorked[p] = true
+	if p.Name == s.OnlyFor && (q.IsClaim(step.Name) || len(q.Claims) == 0 || q.IsEffect(step)) {
+		s.tookJob.set()
+	}
+	if s.IsSlow && s.victim != nil && p != s.victim && (q.IsClaim(step.Name) || q.IsEffect(step)) {
+		s.rival.set()
+	}
+	if s.mayRenew.isSet() && p == s.victim && q.Renews(step) {
+		s.renewed.set()
+	}
+	if step.Kind != history.Command || !q.Has(step.Collection) || slices.Contains(q.Starts, step.Name) {
+		return false
+	}
+	s.attempts.Observe(q, keyOf(p), step)
+	delete(s.failsAgain, p) // its attempt has ended
+	crashes = s.CrashesAfterError && !s.hasCrashed && p == s.victim && s.attempts.Started <= s.jobs && q.Life.CountOf(step.Name) == 0
+	s.hasCrashed = s.hasCrashed || crashes
+	return crashes
+}
+
+func (b *Bench) injectBefore(s *stage, p *player.Process, step *history.Step) player.Outcome {
+	if s.isScripted {
+		p.Remark(step.Name + " fails")
+		return player.Refused
+	}
+	return p.Inject(s.Kind, faults.Before, step.Name)
+}
+
+func (b *Bench) injectAfter(s *stage, p *player.Process, step *history.Step) player.Outcome {
+	r := b.run
+	switch {
+	case s.Kind == faults.Freeze && !s.AtNextWrite:
+		b.freeze(s, p, faults.After, step.Name)
+	case s.Kind == faults.Freeze:
+	case s.IsSlow:
+		r.Disturbing(func() {
+			b.hold(s, r.Lease()/10)
+			s.mayRenew.set()
+			b.hold(s, r.Lease(), s.renewed.Done(), s.rival.Done())
+			b.terminate(s, p, step.Name, slowLeases*r.Lease()+2*s.queue.Takes)
+		})
+	case s.Kind == history.Restart:
+		b.terminate(s, p, step.Name, rig.CloseLimit)
+		r.Clock.Sleep(r.Context, min(r.Lease()/4, 500*time.Millisecond)) // the worker sees the signal before its reply
+	default:
+		return p.Inject(s.Kind, s.Position, step.Name)
+	}
+	return player.Answered
+}
+
+// slowLeases is how long a slow handler is held.
+const slowLeases = 3
+
+// terminate sends SIGTERM. As in a deployment, a worker that does not exit in time is killed.
+func (b *Bench) terminate(s *stage, p *player.Process, point string, grace time.Duration) {
+	p.Inject(history.Restart, faults.After, point)
+	b.run.Disturbing(func() {
+		b.hold(s, grace, p.Done())
+		if !p.IsDead() {
+			p.Kill(rows.RestartAfter)
+		}
+	})
+}
+
+// holdHandler holds the reply to a handler's first effect, as long as the trial asks.
+func (b *Bench) holdHandler(ctx context.Context, s *stage, p *player.Process) {
+	switch r := b.run; {
+	case s.IsSlow:
+		b.hold(s, slowLeases*r.Lease(), s.rival.Done(), ctx.Done(), p.Done())
+	case s.queue.Posts:
+	case s.script.UntilLost:
+		r.AwaitLostAttempt(ctx)
+	case s.script.Hold > 0 || s.script.Leases > 0:
+		r.Delay(s.script.Hold + time.Duration(s.script.Leases)*r.Lease())
+	}
+}
+
+// schedule holds a write of a job until it is its turn in a freeze or in a race.
+func (b *Bench) schedule(s *stage, p *player.Process, step *history.Step) {
+	s.mu.Lock()
+	isVictim, isFrozen, hasWorked := p == s.victim, s.isFrozen && !s.thawed.isSet(), s.hasWorked[p]
+	isPoll := s.queue.IsPoll(step.Name)
+	freezes := isVictim && s.AtNextWrite && !s.isFrozen && !isPoll
+	races := s.Races && (s.victim != nil || s.At == "") && !hasWorked && !isPoll && !s.isFutile[step.Name] && step.Kind == history.Command
+	s.mu.Unlock()
+	brief := min(b.run.Lease()/3, maxHold)
+	switch {
+	case freezes:
+		b.freeze(s, p, faults.Before, step.Name)
+		<-s.thawed.Done()
+	case isFrozen && isVictim: // SIGSTOP is not immediate
+		<-s.thawed.Done()
+	case isFrozen && hasWorked && slices.Contains(s.Later, step.Name):
+		s.rival.set()
+		p.Remark("is held before " + step.Name)
+		b.hold(s, brief, s.finished.Done())
+	case races:
+		b.run.Delay(min(brief, time.Second))
+	}
+}
+
+// freeze suspends a worker until another one has come as far with its job.
+func (b *Bench) freeze(s *stage, p *player.Process, position faults.Position, point string) {
+	r := b.run
+	if s.holds(func() (was bool) { was, s.isFrozen = s.isFrozen, true; return was }) {
+		return
+	}
+	p.RecordFreeze(position, point)
+	p.Freeze()
+	r.Disturbing(func() {
+		defer s.thawed.set()
+		b.hold(s, 3*r.Lease()+2*s.queue.Takes+b.sweepTime(), s.rival.Done())
+		p.Remark("is thawed")
+		p.Thaw()
+	})
 }
 
 func (s *stage) refusesPoll(p *player.Process, name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.RefusesPolls || s.isOver || p.Index != 1 || name == "" || s.refused[name] {
+	isTimer := s.queue.Idle.Sends(name) && !s.queue.IsPoll(name) && !s.queue.IsProtocol()
+	if !s.RefusesPolls || s.over.isSet() || p.Index != 1 || name == "" || s.refused[name] || isTimer {
 		return false
 	}
 	s.refused[name] = true
@@ -128,199 +354,15 @@ func (s *stage) refusesPoll(p *player.Process, name string) bool {
 
 // awaitRefusedPolls waits until each kind of poll has failed, or no further one comes.
 func (b *Bench) awaitRefusedPolls(s *stage) error {
+	defer s.over.set()
 	polls := s.queue.Polls()
 	_, err := b.run.Wait(max(queue.PollingTime, b.sweepTime()), func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return len(s.refused) > 0 && !slices.ContainsFunc(polls, func(name string) bool { return !s.refused[name] })
 	})
-	if err == nil {
-		err = b.run.Pause(minQuiet)
+	if err != nil {
+		return err
 	}
-	s.update(func() { s.isOver = true })
-	return err
-}
-
-// begin counts a handler's start. attempt is 0 for a step that a handler repeats, and fault is what
-// the experiment does to the step.
-func (s *stage) begin(p *player.Process, step *history.Step) (attempt int, fault rows.HandlerFault) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.attempts.Observe(s.queue, keyOf(p), step) {
-		if s.failsAgain[p] > 0 {
-			s.failsAgain[p]--
-			return 0, rows.FailsStep
-		}
-		return 0, 0
-	}
-	attempt = s.attempts.Started
-	s.tookJob = s.tookJob || (p.Name == s.OnlyFor && !s.isOver)
-	delete(s.failsAgain, p)
-	if attempt > 1 && (!s.EveryTime || attempt > rows.MaxAttempts*s.jobs) {
-		return attempt, 0
-	}
-	if s.victim == nil {
-		s.victim = p
-	}
-	fault = s.AtStart
-	if s.script.Fails && !s.queue.Posts { // a handler that posts follows its script by itself
-		fault = rows.FailsStep
-	}
-	if fault == rows.FailsStep {
-		s.failsAgain[p] = maxRetries
-	}
-	return attempt, fault
-}
-
-// keyOf identifies an operating-system process.
-func keyOf(p *player.Process) string { return fmt.Sprint(p.Name, " ", p.Number) }
-
-func (b *Bench) atHandlerStart(ctx context.Context, s *stage, op *player.Op, perform func() player.Outcome) player.Outcome {
-	r, p, step := b.run, op.Process, op.Step
-	attempt, fault := s.begin(p, step)
-	if attempt > 0 {
-		b.Record(p, history.Step{Kind: history.HandlerStart, Name: fmt.Sprint("the handler starts, attempt ", attempt)})
-	}
-	switch {
-	case fault == rows.KillsHolder:
-		return p.Inject(faults.Crash, faults.Before, step.Name)
-	case fault == rows.FailsStep && s.AtStart == 0: // a script is no fault
-		p.Remark(step.Name + " fails")
-		return player.Refused
-	case fault == rows.FailsStep:
-		return p.Inject(faults.Refuse, faults.Before, step.Name)
-	}
-	result := perform()
-	switch {
-	case result != player.Answered || attempt == 0:
-	case fault == rows.TerminatesHolder:
-		b.terminateInHandler(p, step.Name)
-	case fault == rows.OutlivesLease:
-		b.holdUntilTakeover(s, p, step)
-	case s.AtStart == rows.OutlivesLease && attempt > s.jobs:
-		b.holdRival(s, p)
-	case s.queue.Posts || attempt > s.jobs:
-	case s.script.UntilLost:
-		r.AwaitLostAttempt(ctx)
-	default:
-		r.Delay(s.script.Hold + time.Duration(s.script.Leases)*r.Lease())
-	}
-	if p.IsDead() {
-		return player.Lost
-	}
-	return result
-}
-
-// terminateInHandler sends SIGTERM, and lets the handler go on well within its lease. As in a
-// deployment, a worker that does not exit is killed.
-func (b *Bench) terminateInHandler(p *player.Process, point string) {
-	r := b.run
-	p.Inject(history.Restart, faults.After, point)
-	r.Disturbing(func() {
-		for began := r.Now(); !p.IsDead() && r.Context.Err() == nil; rig.Sleep(r.Context, rig.PollInterval) {
-			if r.Now()-began > rig.CloseLimit {
-				p.Kill(rows.RestartAfter)
-			}
-		}
-	})
-	r.Clock.Sleep(r.Context, min(r.Lease()/4, 500*time.Millisecond))
-}
-
-// holdUntilTakeover holds a worker's writes to the queue, its heartbeats among them, until another
-// worker has started its job. The handler's step is held as long, or a call for maxCallHold.
-func (b *Bench) holdUntilTakeover(s *stage, p *player.Process, step *history.Step) {
-	p.RecordHold(step.Name)
-	p.Remark("is held, and so are its writes to the queue")
-	b.run.Disturbing(func() {
-		if b.hold(s, b.patience(), func(now progress) bool { return now.hasRival }) {
-			p.Remark("goes on, although another worker has its job")
-		}
-		s.update(func() { s.isResumed = true })
-	})
-	limit := b.patience()
-	if step.Kind == history.Call {
-		limit = maxCallHold
-	}
-	b.hold(s, limit, func(now progress) bool { return now.isResumed })
-}
-
-// holdRival holds the job's new handler while the old holder ends it. If that worker gives up
-// without a write, the wait outlasts the rest of its handler.
-func (b *Bench) holdRival(s *stage, p *player.Process) {
-	r, isFirst := b.run, false
-	s.update(func() {
-		isFirst = p != s.victim && !s.hasRival && !s.isResumed
-		s.hasRival = s.hasRival || isFirst
-	})
-	if !isFirst {
-		return
-	}
-	p.Remark("is held")
-	if b.hold(s, max(min(r.Lease()*2/3, maxCallHold), 2*s.queue.Takes), func(now progress) bool { return now.sentEnd }) {
-		r.Delay(min(minQuiet, r.Lease()/6))
-	}
-	s.update(func() { s.isRivalResumed = true })
-	p.Remark("goes on")
-}
-
-func (b *Bench) atQueueWrite(s *stage, op *player.Op, perform func() player.Outcome) player.Outcome {
-	p, step, q := op.Process, op.Step, s.queue
-	isVictim, isDelayed := s.roleOf(p, step.Name)
-	switch {
-	case s.OnlyFor != "" && p.Name != s.OnlyFor:
-		b.hold(s, player.StartTime+b.patience(), func(now progress) bool { return now.tookJob })
-	case isVictim && s.AtStart == rows.OutlivesLease:
-		defer b.holdInOrder(s)()
-		now := s.current()
-		step.IsStale = now.hasRival && !now.isRivalResumed
-	case isDelayed:
-		b.run.Delay(min(b.run.Lease()/3, time.Second))
-	}
-	result := perform()
-	crashes := false
-	s.update(func() {
-		s.attempts.Observe(q, keyOf(p), step)
-		isClaim := q.IsClaim(step.Name)
-		s.tookJob = s.tookJob || (p.Name == s.OnlyFor && isClaim && step.Changes && !s.isOver)
-		s.sentEnd = s.sentEnd || (step.IsStale && len(q.Ends) > 0 && step.Name == q.Ends[len(q.Ends)-1])
-		crashes = s.CrashesAfterError && !s.hasCrashed && isVictim && s.attempts.Started <= s.jobs &&
-			step.Changes && !isClaim && !q.IsRoutine(step.Name)
-		s.hasCrashed = s.hasCrashed || crashes
-	})
-	if crashes {
-		return p.Inject(faults.Crash, faults.After, step.Name)
-	}
-	return result
-}
-
-// holdInOrder holds a write of the victim until it may go on, and until its earlier writes have
-// run. A client that times out sends its next write while the last is still held. The caller calls
-// done once the write has run.
-func (b *Bench) holdInOrder(s *stage) (done func()) {
-	const maxWait = time.Second // the earlier write may wait for a lock of this one's transaction
-	own := make(chan struct{})
-	var earlier chan struct{}
-	s.update(func() {
-		earlier = s.lastHeld
-		s.lastHeld = own
-	})
-	b.hold(s, b.patience(), func(now progress) bool { return now.isResumed })
-	if earlier != nil {
-		select {
-		case <-earlier:
-		case <-time.After(maxWait):
-		}
-	}
-	return func() { close(own) }
-}
-
-// roleOf reports whether the experiment has hit a process, and whether its write is to be delayed.
-func (s *stage) roleOf(p *player.Process, name string) (isVictim, isDelayed bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	isVictim = p == s.victim
-	isDelayed = s.Races && s.victim != nil && s.attempts.Started <= s.jobs && !s.delayed[p] && !s.queue.IsRoutine(name) &&
-		(!isVictim || s.queue.IsClaim(name))
-	s.delayed[p] = s.delayed[p] || isDelayed
-	return isVictim, isDelayed
+	return b.run.Pause(minQuiet)
 }

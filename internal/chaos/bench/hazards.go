@@ -63,7 +63,7 @@ func (b *Bench) expireHistory() (unreached string, err error) {
 	if err := r.Pause(expiryTime); err != nil {
 		return "", err
 	}
-	names, err := b.collections()
+	names, err := r.Database.Collections(r.Context)
 	if err != nil {
 		return "", err
 	}
@@ -84,7 +84,7 @@ func (b *Bench) expireHistory() (unreached string, err error) {
 	if err := b.whileWorkersAreDown(func() error { return nil }); err != nil {
 		return "", err
 	}
-	_, err = b.awaitQuiet(2*r.Lease(), r.RecoveryLimit())
+	_, err = b.awaitQuiet(b.trial.Load(), 2*r.Lease(), r.RecoveryLimit())
 	return "", err
 }
 

@@ -47,8 +47,7 @@ func (b *Bench) load(trial *rows.Trial) (settled bool, err error) {
 			return false, err
 		}
 	}
-	began, wasForeign := r.Now(), r.IsForeign()
-	b.log.noteStep(began)
+	b.log.noteStep(r.Now())
 	if trial.Outage {
 		err = b.whileWorkersAreDown(b.publish)
 	} else {
@@ -58,24 +57,20 @@ func (b *Bench) load(trial *rows.Trial) (settled bool, err error) {
 		return false, err
 	}
 	if s.OnlyFor != "" {
-		if _, err := r.Wait(b.patience(), func() bool { return s.current().tookJob }); err != nil {
+		if err := b.linger(b.patience(), 2*rig.SettleTime, s.tookJob.isSet); err != nil {
 			return false, err
 		}
-		s.update(func() { s.isOver = true })
+		s.over.set()
 	}
-	if trial.OnTakeover != nil {
-		if err := b.awaitTakeover(trial.OnTakeover); err != nil {
-			return false, err
-		}
+	if !s.queue.IsProtocol() {
+		return b.awaitRest(trial)
 	}
+	// Once the protocol's deliveries have settled, only a stale handler can still write.
 	settled, err = r.AwaitSettled(r.RecoveryLimit(), r.Publisher().IsDone)
-	if err != nil || !settled || wasForeign != r.IsForeign() {
-		return settled, err
+	if err == nil && settled && len(r.WrittenSources()) > 0 {
+		_, err = b.awaitQuiet(trial, r.Lease()/4, 2*r.Lease())
 	}
-	if err := r.Pause(trial.Lingers); err != nil {
-		return false, err
-	}
-	return b.awaitData(trial, began)
+	return settled, err
 }
 
 func (b *Bench) publish() error {

@@ -5,7 +5,6 @@ package bench
 // and ten minutes take about fifty skips.
 
 import (
-	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
@@ -14,54 +13,80 @@ import (
 const (
 	// longPollSkip keeps the reply to a wait on a change stream within the timeout of its client.
 	longPollSkip = 2 * time.Second
-	// slowHandler is how long a handler is taken to work until its time is known.
-	slowHandler = 10 * time.Second
+	// slowHandler is the longest silence of a handler that gets small skips.
+	slowHandler = 10 * time.Minute
+	// idleSkip bounds the skips of the control without a job, in which no timer needs to be on
+	// time.
+	idleSkip = 25 * time.Minute
 )
 
 // Skips reports whether the bench skips idle time.
 func (b *Bench) Skips() bool { return b.run.Skips() && b.maxSkip() > 0 }
 
-// pace implements rig.Rig.Pace. It runs in each turn of a wait, so it also keeps what may expire.
+// pace implements rig.Rig.Pace.
 func (b *Bench) pace() time.Duration {
-	b.keepExpiring()
-	if !b.Skips() {
+	limit := b.maxSkip()
+	if !b.run.Skips() || limit == 0 {
 		return 0
 	}
-	q, silence := b.Queue(), b.run.Now()-b.log.times().stepped
-	if b.isOnlyJobOver() { // nothing can be late
-		return min(b.maxSkip(), 4*queue.MinSkip+silence)
+	q, now, last := b.Queue(), b.run.Now(), b.log.times()
+	silence := now - last.stepped
+	if b.isIdling && limit == queue.MaxSkip {
+		return min(idleSkip, queue.MinSkip+silence)
 	}
-	// A handler may sleep many times in a row, and fast growth would stretch that beyond its lease.
-	handling := 2 * q.Takes
-	if !q.HasLife && !q.IsProtocol() {
-		if hasBegun, hasEnded := q.Progress(b.log.soFar()); hasBegun && !hasEnded {
-			handling = slowHandler
-		}
+	handling := min(2*q.Takes, slowHandler) // a live worker may hold a job for so long
+	if !q.HasLife {
+		handling = min(100*q.MaxSkip, slowHandler)
 	}
-	return min(b.maxSkip(), queue.MinSkip+silence/100+max(0, silence-handling)/5)
+	growth := silence / 5
+	switch {
+	case b.isOver(last): // nothing can be late
+		growth = min(q.Lease/100, time.Second) + silence*3/2
+		handling = 0
+	case b.isUnattended(last): // only its next attempt can be late
+		growth = min(q.Lease/100, time.Second) + silence/2
+		handling = 0
+	case q.NeedsSmallSkips && silence < handling:
+		growth = silence / 100
+	}
+	skip := min(limit, queue.MinSkip+max(growth, last.beat/3))
+	// A long skip costs idle workers their leases, such as a leader's. So it comes only while no
+	// handler can be running, and now and then a calm time follows in which they get them back.
+	if now-b.pacedAt > 2*q.MaxSkip && now-b.calmUntil > silence*2/3 {
+		b.calmUntil = now + 2*q.MaxSkip
+	}
+	b.pacedAt = now
+	if silence < handling || now < b.calmUntil || skip < 2*q.MaxSkip {
+		return min(skip, q.MaxSkip)
+	}
+	return skip
 }
 
-// isOnlyJobOver reports whether the trial has one job, and its end is the last change.
-func (b *Bench) isOnlyJobOver() bool {
-	q := b.Queue()
-	if len(q.Ends) == 0 || q.Attempts != 1 || b.Jobs() != 1 || b.run.IsDisturbed() {
+// isOver reports whether the last step of each job has come, and nothing since.
+func (b *Bench) isOver(last lastTimes) bool {
+	life := b.Queue().Life
+	if len(life) == 0 || b.run.IsDisturbed() {
 		return false
 	}
-	for _, step := range slices.Backward(b.log.soFar()) {
-		if step.Changes {
-			return step.Name == q.Ends[len(q.Ends)-1]
-		}
-	}
-	return false
+	final := life[len(life)-1].Name
+	return last.name == final && last.count >= life.CountOf(final)*b.Jobs()
 }
 
-// maxSkip returns the longest skip that the queue tolerates.
+// isUnattended reports whether no handler runs, or none that a skip could stretch. The lease must
+// be known, since it would be measured too long.
+func (b *Bench) isUnattended(last lastTimes) bool {
+	const instant = 250 * time.Millisecond
+	q := b.Queue()
+	if !q.HasLease || len(q.Life) == 0 || last.isHeld {
+		return false
+	}
+	return q.Takes < instant || (b.Jobs() == 1 && q.Life.CountOf(q.Life[0].Name) == 1)
+}
+
+// maxSkip returns the longest skip that the workers tolerate.
 func (b *Bench) maxSkip() time.Duration {
 	r, limit := b.run, queue.MaxSkip
-	switch q := b.Queue(); {
-	case !q.IsProtocol():
-		limit = q.MaxSkip
-	case !r.IsForeign() && len(r.Journal.Prefixes()) > 0:
+	if !r.IsForeign() && len(r.Journal.Prefixes()) > 0 {
 		limit = protocolSkip(r.Journal.Lease())
 	}
 	if r.HasLongPolls() {

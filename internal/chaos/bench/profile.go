@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"fmt"
 	"sync/atomic"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
@@ -20,10 +21,8 @@ type Profile struct {
 	queue atomic.Pointer[queue.Description]
 	names mongocmd.Names
 
-	idleCalls    history.Names // that would count, but were made before a bench had its first job
-	routineCalls history.Names // all that idle workers make, also reads and ignored ones
-	reads        history.Names
-	refreshes    history.Names // the hosts that have got a refresh token
+	reads     history.Names
+	refreshes history.Names // the hosts that have got a refresh token
 }
 
 // NewProfile takes the workers to follow the protocol, until a bench has seen otherwise.
@@ -61,16 +60,14 @@ func (p *Profile) noteRead(call *provider.Call) {
 }
 
 // Compares implements player.Director. A call that idle workers make too is caused by no job.
-func (b *Bench) Compares(p *player.Process, call *provider.Call, mayCount bool) bool {
-	profile := b.profile
+func (b *Bench) Compares(p *player.Process, step *history.Step, call *provider.Call, mayCount bool) bool {
+	idle, hasJobs := &b.Queue().Idle, b.stage.Load() != nil
 	if call.IsRead && !p.IsPublisher() && !b.service.Ignored.Has(call.Name) {
-		profile.noteRead(call)
+		b.profile.noteRead(call)
 	}
-	if b.stage.Load() == nil {
-		profile.routineCalls.Add(call.Name)
-		if mayCount {
-			profile.idleCalls.Add(call.Name)
-		}
+	if mayCount {
+		step.Shape = state.General(fmt.Sprint(call.Record.Source, call.Record.Values))
 	}
-	return mayCount && !profile.idleCalls.Has(call.Name)
+	step.IsBackground = !hasJobs || idle.Calls(step) || (!mayCount && idle.Sends(call.Name))
+	return mayCount && !step.IsBackground
 }

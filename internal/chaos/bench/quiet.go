@@ -1,7 +1,7 @@
 package bench
 
-// When a trial ends. A foreign queue does not show its pending jobs, so a trial waits until the
-// workers have been still for longer than a lease, and goes on while the data lacks something.
+// When a trial ends. A foreign queue does not show its pending jobs, so a trial waits until no job
+// has moved for longer than a lease, and goes on while the data lacks something.
 
 import (
 	"time"
@@ -10,17 +10,32 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 )
 
-// missingTime is how long, beyond ten leases, missing data may take to arrive. A queue may have
-// other leases than that of a job, such as a leader's.
-const missingTime = 10 * time.Second
-
 // minQuiet lets the last writes of a job arrive.
 const minQuiet = 300 * time.Millisecond
 
-// patience is how long a trial waits for something that should happen. If that costs little, it
-// waits out a backoff of minutes too.
+// Horizon is how long a job may be silent before it counts as over. It is also the longest lease
+// that can be measured. Each skip costs time, so a queue that tolerates only small ones gets less.
+func (b *Bench) Horizon() time.Duration {
+	const inRealTime, maxSkips = 10 * time.Second, 300
+	if !b.Skips() {
+		return inRealTime
+	}
+	return min(2*time.Hour, maxSkips*b.maxSkip())
+}
+
+// TakeoverLimit is how long a trial waits for a lease that is not known yet.
+func (b *Bench) TakeoverLimit() time.Duration {
+	limit := rig.SettleTime
+	if b.Skips() {
+		limit = 2 * time.Hour
+	}
+	return max(limit, 2*b.service.Queue.Lease())
+}
+
+// patience is how long a trial waits for something that should happen. A queue may have other
+// leases than that of a job, such as a leader's.
 func (b *Bench) patience() time.Duration {
-	return b.run.RecoveryLimit() - rig.SettleTime + missingTime + 10*b.sweepTime()
+	return b.run.RecoveryLimit() - rig.SettleTime + b.Horizon()
 }
 
 // sweepTime is a silence that outlasts a sweep once a minute. It is zero in real time, and shorter
@@ -32,107 +47,96 @@ func (b *Bench) sweepTime() time.Duration {
 	return min(70*time.Second, 40*b.maxSkip())
 }
 
-// QuietTime is how long the workers of a foreign queue must be still for a trial to end.
-func (b *Bench) QuietTime() time.Duration { return max(b.run.Lease()*3/2, b.sweepTime()) }
+// linger is a wait that also ends after a real time, since the workers may never be idle.
+func (b *Bench) linger(span, realTime time.Duration, until func() bool) (err error) {
+	began := time.Now()
+	_, err = b.run.Wait(span, func() bool { return until() || (b.Skips() && time.Since(began) > realTime) })
+	return err
+}
 
-// awaitData waits until the service has stopped writing, and reports whether that happened in time.
-// The protocol's deliveries have settled by then, so only a stale handler can still write.
-func (b *Bench) awaitData(trial *rows.Trial, since time.Duration) (settled bool, err error) {
-	r := b.run
-	if !r.IsForeign() {
-		if len(r.WrittenSources()) > 0 {
-			_, err = b.awaitQuiet(r.Lease()/4, 2*r.Lease())
+// awaitRest waits until the jobs of a foreign queue have come to rest, and reports whether that
+// happened in time.
+func (b *Bench) awaitRest(trial *rows.Trial) (settled bool, err error) {
+	r, q := b.run, b.Queue()
+	limit := r.RecoveryLimit() + 2*b.patience() + b.TakeoverLimit() + time.Duration(2*rows.MaxAttempts+trial.Events)*(q.Takes+time.Second)
+	for deadline := r.Now() + limit; ; {
+		span := max(max(r.Lease(), b.log.soFar().Takeover(), q.Takes)*3/2, b.sweepTime())
+		if trial.Experiment.OnlyFor != "" { // its data is not judged
+			span = minQuiet
 		}
-		return true, err
-	}
-	span := b.QuietTime()
-	if trial.Experiment.OnlyFor != "" { // its data is not judged
-		span = minQuiet
-	}
-	deadline := r.Now() + r.RecoveryLimit() + 10*b.sweepTime() + time.Duration(trial.Events)*time.Second
-	for {
-		isQuiet, err := b.awaitQuiet(span, deadline-r.Now())
+		isQuiet, err := b.awaitQuiet(trial, span, deadline-r.Now())
 		if err != nil || !isQuiet {
 			return false, err
 		}
 		last := b.log.times().active
-		patience, err := b.patienceAfterQuiet(trial, last > since)
+		patience, err := b.patienceAfterQuiet(trial)
 		if err != nil {
 			return false, err
 		}
-		resumed, err := r.Wait(patience, func() bool { return b.log.times().active > last })
-		if err != nil || !resumed {
-			return trial.IsComplete != nil || last > since, err // the comparison says what is missing
+		hasResumed := func() bool { return b.log.times().active > last }
+		// A timer that the last skip has made due fires only now, so the wait is never zero.
+		if err := b.linger(max(patience, minQuiet), 2*rig.SettleTime, hasResumed); err != nil || !hasResumed() {
+			return true, err // the comparison says what is missing
 		}
 	}
 }
 
 // patienceAfterQuiet returns how long to wait for more work. It is zero if nothing is missing.
-func (b *Bench) patienceAfterQuiet(trial *rows.Trial, hasWorked bool) (time.Duration, error) {
-	hasFailuresLeft := trial.Experiment.EveryTime && b.stage.Load().hasFailuresLeft()
-	if hasFailuresLeft && !trial.Patient {
-		return max(b.run.Lease(), b.sweepTime()), nil // the queue may have given up
-	}
-	if trial.IsComplete != nil {
-		data, err := b.listData()
-		if err != nil || trial.IsComplete(data) {
-			return 0, err
+func (b *Bench) patienceAfterQuiet(trial *rows.Trial) (time.Duration, error) {
+	q, work := b.Queue(), len(b.log.soFar().Work())
+	if trial.IsComplete == nil {
+		switch {
+		case work == 0:
+			return max(rig.SettleTime, b.Horizon()), nil
+		case !q.HasLife || work < len(q.Life):
+			return b.Horizon(), nil
 		}
-		return b.patience(), nil
-	}
-	switch _, hasEnded := b.Queue().Progress(b.log.soFar()); {
-	case hasFailuresLeft:
-		return b.patience(), nil
-	case !hasWorked:
-		return b.run.RecoveryLimit() + b.sweepTime(), nil
-	case hasEnded:
 		return 0, nil
 	}
-	return missingTime + b.sweepTime(), nil // a slow handler may still run
-}
-
-// TakeoverLimit is the longest lease that can be measured.
-func (b *Bench) TakeoverLimit() time.Duration {
-	limit := rig.SettleTime
-	if b.run.Skips() {
-		limit = 2 * time.Hour
+	data, err := b.listData()
+	switch {
+	case err != nil || trial.IsComplete(data):
+		return 0, err
+	case !q.HasLease:
+		return b.TakeoverLimit(), nil
 	}
-	return max(limit, 2*b.service.Queue.Lease())
-}
-
-// awaitTakeover waits until another worker has the job of the one that has had the fault.
-func (b *Bench) awaitTakeover(report func(took time.Duration)) error {
-	var took time.Duration
-	began := time.Now()
-	_, err := b.run.Wait(b.TakeoverLimit(), func() bool {
-		took = b.Queue().Takeover(b.log.soFar())
-		return took > 0 || (b.run.Skips() && time.Since(began) > 2*rig.SettleTime) // the workers may never be idle
-	})
-	if took > 0 {
-		report(took)
-	}
-	return err
+	return b.patience(), nil
 }
 
 // awaitQuiet waits for a span without a write, a call, a fault or a starting worker. The workers
 // make no progress in a stall, so stalls lengthen the span, up to a limit. A job or a worker that
-// goes in circles without any fault ends the wait early.
-func (b *Bench) awaitQuiet(span, timeout time.Duration) (inTime bool, err error) {
+// goes in circles ends the wait early.
+func (b *Bench) awaitQuiet(trial *rows.Trial, span, timeout time.Duration) (inTime bool, err error) {
 	const maxFactor = 5
-	r, isSample, isLooping := b.run, b.trial.Load().Name == rows.NoFault, false
+	r, isLooping := b.run, false
 	since, stalledBefore := r.Now(), r.AllStalls()
+	checked := time.Duration(0)
 	inTime, err = r.Wait(timeout+maxFactor*span, func() bool {
 		times := b.log.times()
 		last := max(times.active, times.injected)
+		if last > checked || r.UnreadyWorker() != nil {
+			checked = last
+			isLooping = b.isLooping(trial)
+		}
 		if r.IsDisturbed() || r.UnreadyWorker() != nil {
 			last = r.Now()
 		}
 		if last > since {
 			since = last
 			stalledBefore = r.AllStalls()
-			isLooping = isSample && (b.log.soFar().IsLooping() || b.log.soFar().Restarting() != "")
 		}
 		return isLooping || r.Now()-since >= min(span+r.AllStalls()-stalledBefore, maxFactor*span)
 	})
 	return inTime && !isLooping, err
+}
+
+// isLooping reports whether a trial's jobs will hardly ever end.
+func (b *Bench) isLooping(trial *rows.Trial) bool {
+	const maxSteps, maxRepeats = 2000, 100
+	trace, q := b.log.soFar(), b.Queue()
+	limit := maxSteps
+	if q.HasLife {
+		limit = maxRepeats * (len(q.Life) + 1) * trial.Jobs()
+	}
+	return b.log.times().steps > limit || (trial.IsAlone && trace.Restarting() != "") || (trial.EndsAtRetry && trace.Retried() != nil)
 }

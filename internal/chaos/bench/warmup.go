@@ -1,35 +1,36 @@
 package bench
 
-// The start of a bench. The first one finds out whether the workers follow the protocol, and if
-// not, what they do while they are idle.
+// The start of a bench. The first one finds out whether the workers follow the protocol, and runs
+// the control without a job.
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 )
 
-func (b *Bench) warmUp() (err error) {
+// warmUp starts the workers, unless they are known to be foreign: each trial then starts those
+// that it needs.
+func (b *Bench) warmUp() error {
 	r := b.run
-	if err := r.StartWorkers(); err != nil {
-		return err
+	if r.IsForeign() {
+		return nil
 	}
-	if !b.Queue().IsProtocol() {
-		return cmp.Or(b.awaitRoutine(), b.takeBaseline())
-	}
-	if err := b.takeBaseline(); err != nil {
+	if err := b.staff(!b.Queue().HasLife); err != nil {
 		return err
 	}
 	if r.IsForeign() {
 		return b.learnRoutine()
 	}
+	startup := b.log.soFar()
 	round, err := b.Try(rows.Trial{})
+	b.stage.Store(nil)
 	switch {
 	case err != nil:
 		return err
@@ -37,35 +38,55 @@ func (b *Bench) warmUp() (err error) {
 		if err := r.Pause(minQuiet); err != nil {
 			return err
 		}
-		running, _ := r.RunningWorkers()
-		for _, p := range running {
-			p.Traffic.Forget(r.Now())
-		}
+		b.forgetTraffic()
+		b.log.take()
 		return b.learnRoutine()
 	case !round.Settled:
-		return fmt.Errorf("%w: without any fault, no delivery was completed in %v; check the topic of --publish",
-			rig.ErrInconclusive, round.Lasted.Round(time.Second))
+		return fmt.Errorf("%w: without any fault, no delivery was completed in %v; check the topic of --publish. %s",
+			rig.ErrInconclusive, round.Lasted.Round(time.Second), round.Trace.AdviceOnFailure())
 	}
 	b.WarmUp = round
-	return nil
+	if b.Queue().HasLife || b.service.Load != "" {
+		return nil
+	}
+	return b.learnIdle(startup)
 }
 
-// awaitRoutine waits until the workers of a known queue send only its polls. One may poll for its
-// first topic while it still subscribes to the next.
-func (b *Bench) awaitRoutine() error {
-	r := b.run
+// staff starts one worker of each command, or else all workers.
+func (b *Bench) staff(isAlone bool) error {
+	r, count := b.run, b.workers
+	if isAlone {
+		count = min(count, max(1, len(b.service.Workers)))
+	}
+	if count <= len(r.Workers()) {
+		return nil
+	}
+	r.LimitWorkers(count)
+	if err := r.StartWorkers(); err != nil || b.Queue().IsProtocol() {
+		return err
+	}
+	// A worker may poll for its first topic while it still subscribes to the next.
 	_, err := r.Wait(queue.PollingTime, func() bool {
 		running, areAll := r.RunningWorkers()
 		return areAll && !slices.ContainsFunc(running, func(p *player.Process) bool { return p.Traffic.IsStarting(b.Queue(), r.Now()) })
 	})
+	r.ForgetVisits() // no trial can reach what a worker sends only at its start
 	return err
 }
 
+func (b *Bench) forgetTraffic() {
+	running, _ := b.run.RunningWorkers()
+	for _, p := range running {
+		p.Traffic.Forget(b.run.Now())
+	}
+}
+
 // learnRoutine watches foreign workers until they are idle, and gives the profile its first
-// description.
+// description. If time is cheap, a write that comes once a minute shows twice.
 func (b *Bench) learnRoutine() error {
+	const enoughChanges = 30
 	r := b.run
-	if err := b.watchIdleWorkers(); err != nil {
+	if err := b.linger(2*b.sweepTime(), 20*time.Second, func() bool { return b.log.times().background > enoughChanges }); err != nil {
 		return err
 	}
 	var routine queue.Routine
@@ -82,22 +103,46 @@ func (b *Bench) learnRoutine() error {
 		return fmt.Errorf("%w: --publish cannot reach your service's queue: %s; give --publisher COMMAND", rig.ErrWorker, why)
 	default:
 		b.profile.SetQueue(routine.Describe(why, b.service.Queue))
-		return nil
 	}
+	if b.log.times().background > 0 { // they may sign off, or clean up after a dead worker
+		if err := b.restartIdleWorkers(); err != nil {
+			return err
+		}
+	}
+	return b.learnIdle(nil)
 }
 
-// watchIdleWorkers lets time pass, if that costs little, until a write that comes once a minute has
-// shown twice. Frequent writes make that slow, and are known sooner.
-func (b *Bench) watchIdleWorkers() error {
-	const enoughChanges = 30
-	_, err := b.run.Wait(2*b.sweepTime(), func() bool {
-		changes := 0
-		for _, step := range b.log.soFar() {
-			if step.Changes && step.At > queue.PollingTime {
-				changes++
-			}
+func (b *Bench) restartIdleWorkers() error {
+	if err := b.whileWorkersAreDown(func() error { return nil }); err != nil {
+		return err
+	}
+	if p := b.run.Workers()[0].Running(); p != nil && b.Skips() { // a dead leader holds the others up for its lease
+		p.Kill(rows.RestartAfter)
+	}
+	return b.run.AwaitWorkers()
+}
+
+// learnIdle is the control without a job. If time is cheap, it lasts until a daily job has run.
+func (b *Bench) learnIdle(startup history.Trace) error {
+	const maxSkips, maxChanges = 100, 2000
+	span := maxSkips * b.maxSkip()
+	if b.maxSkip() == queue.MaxSkip {
+		span = 26 * time.Hour
+	}
+	if b.Skips() {
+		b.isIdling = true
+		err := b.linger(span, 20*time.Second, func() bool { return b.log.times().background > maxChanges })
+		b.isIdling = false
+		b.log.noteStep(b.run.Now())
+		if err != nil {
+			return err
 		}
-		return changes > enoughChanges
-	})
-	return err
+		if err := b.run.Pause(minQuiet); err != nil { // what the last skip has made due
+			return err
+		}
+	}
+	trace, _ := b.log.take()
+	b.profile.SetQueue(b.Queue().WithIdle(slices.Concat(startup, trace)))
+	b.forgetTraffic()
+	return nil
 }

@@ -1,12 +1,16 @@
-// Package check judges the runs of a crash table. Each check is a function of a run's history, the
-// queue's description and the runs without faults, so it can be tested on a written trace.
+// Package check decides the verdict of a crash table. [Judge] is a function of plain data, the
+// [Evidence], so it is tested on written traces.
+//
+// A run must leave the data of the runs without faults (reference.go), and keep the three
+// guarantees (guarantees.go). Only a control or the user excuses a difference (controls.go). What
+// no run has checked is a gap, which fails the table like a finding, until the user accepts it
+// (gaps.go).
 package check
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
@@ -15,141 +19,188 @@ import (
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
-// Verdict is what one run has shown.
-type Verdict struct {
-	Checks []reports.Check
-	// Open says why the run has no answer, or is empty.
-	Open string
-	// Bookkeeping names the differences that were left out as the queue's record of attempts.
-	// Presumed has those of them for which neither the user nor this run vouches: its handler has
-	// worked more than once, so they may be the handler's.
-	Bookkeeping, Presumed []string
-	// Recurring names the differences that were left out because time alone causes them.
-	Recurring []string
+// Evidence is all that the runs of a table have shown.
+type Evidence struct {
+	Queue *queue.Description
+	// References has one for each number of jobs. It is empty if the service has no data.
+	References map[int]*Reference
+	Results    []Result
+	// Gaps has those that the runs themselves have met, such as an interruption.
+	Gaps []Gap
+	// IsPartial says that the user has selected some rows, and IsAlone that only one worker runs.
+	IsPartial, IsAlone bool
+	Known              *Known
 }
 
-// Judge takes the run of a trial. want is nil if the data is not to be compared. recurring has the
-// subjects that change without any fault as time passes.
-func Judge(trial rows.Trial, run *history.Run, q *queue.Description, want *Reference, recurring []string) (v Verdict) {
-	isRefused := run.Trace.FirstRefusal() >= 0
-	var harms []harm
-	if want != nil && !MayGiveUp(trial, run.Trace, q) {
-		if field := want.DueLater(run.Data); field != "" && run.Settled && !want.IsComplete(run.Data) && !isRefused {
-			v.Open = fmt.Sprintf("the job still waits: its %s is due in %v; shorten the queue's delays",
-				field, run.Data.Due[field].Round(time.Second))
-			return v
+// Result is a trial with its run.
+type Result struct {
+	Trial    rows.Trial
+	Run      *history.Run
+	Observed Observation
+	// IsHidden says that the user has not selected the trial, but another one needs it.
+	IsHidden bool
+}
+
+// Observation is what somebody who knows a queue's protocol has seen in a run.
+type Observation struct {
+	Checks []reports.Check
+	// AtStake names the guarantees that those checks have put to the test.
+	AtStake []string
+	// Open says why the run has no answer, or is empty.
+	Open string
+}
+
+// Verdict is the outcome of a table.
+type Verdict struct {
+	Rows       []Row
+	Guarantees []Guarantee
+	Gaps       []Gap
+	// Compared names the collections and calls, and Bookkeeping the fields that were excused in
+	// them.
+	Compared, Bookkeeping []string
+	// Assumptions lists what a pass takes for granted of the providers.
+	Assumptions []string
+}
+
+// Row is the verdict on one run.
+type Row struct {
+	Result
+	Findings []Finding
+	// AtStake names the guarantees that the run has put to the test.
+	AtStake []string
+	// IsCompared says that its data was compared with the reference.
+	IsCompared bool
+	// Open says why the run has no answer, or is empty.
+	Open string
+
+	excused []string
+}
+
+// Finding is one way in which a run has failed.
+type Finding struct {
+	// Kind is a harm to the data such as Doubled, a guarantee, or the key of an observer's check.
+	// Subject is the collection, the field or the call of a harm, and otherwise empty.
+	Kind, Subject string
+	What          string
+	// Diff has the values that differ.
+	Diff []string
+	// Fix is the usual one, or empty if none fits.
+	Fix string
+	// Known is the user's line that accepts the finding, or empty.
+	Known string
+	// Check is set for the finding of an observer.
+	Check *reports.Check
+}
+
+// Name is the same for the findings that have one cause.
+func (f *Finding) Name() string {
+	if f.Subject == "" {
+		return f.Kind
+	}
+	return f.Kind + " in " + f.Subject
+}
+
+// Fails reports whether the run has a finding that is not known.
+func (r *Row) Fails() bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Known == "" })
+}
+
+// HasRun is false for a trial that has no window, or could not begin.
+func (r *Row) HasRun() bool { return len(r.Run.Trace) > 0 && r.Run.Absent == "" }
+
+// Judge returns the verdict.
+func Judge(e *Evidence) *Verdict {
+	v, excuses := &Verdict{}, e.excuses()
+	// A queue that loses or doubles its retry spoils the controls. Its table fails anyway, and its
+	// bookkeeping would only bury that finding.
+	if slices.ContainsFunc(e.Results, func(r Result) bool { return !r.IsHidden && spoilsControls(Preview(e, r)) }) {
+		excuses = (*Reference).mayExcuse
+	}
+	for _, result := range e.Results {
+		if !result.IsHidden {
+			row := e.judge(result, excuses)
+			v.Rows = append(v.Rows, row)
+			v.Bookkeeping = append(v.Bookkeeping, row.excused...)
 		}
-		for _, h := range withCauses(want.compare(run.Data), run.Data) {
-			if !h.isOfAttempts && slices.Contains(recurring, h.subject) {
-				v.Recurring = append(v.Recurring, h.subject)
-			} else {
-				harms = append(harms, h)
-			}
-		}
-		v.Checks = dataChecks(harms)
-		v.Recurring = append(v.Recurring, want.keepsBusy(run, recurring)...)
 	}
-	if isRefused {
-		return Verdict{Checks: checksOfRefusal(trial.Name, run, q, harms)}
+	if want := e.References[1]; want != nil {
+		v.Compared = want.compared
+		v.Bookkeeping = append(v.Bookkeeping, want.claimed...)
 	}
-	_, isGiven := q.Given.Bookkeeping()
-	for _, h := range harms {
-		if !h.isOfAttempts {
-			continue
-		}
-		v.Bookkeeping = append(v.Bookkeeping, h.entry())
-		if !isGiven && !want.counters.Has(h.entry()) && q.HandlerSteps(run.Trace) > want.handlerSteps {
-			v.Presumed = append(v.Presumed, h.entry())
-		}
+	slices.Sort(v.Bookkeeping)
+	v.Bookkeeping = slices.Compact(v.Bookkeeping)
+	v.Assumptions = assumptionsOf(v.Rows)
+	for _, name := range []string{Convergence, Fencing, NextAttempt} {
+		v.Guarantees = append(v.Guarantees, guaranteeOf(name, v.Rows))
 	}
-	if len(v.Recurring) > 0 { // other jobs have run too, so the attempts cannot be counted
-		return v
-	}
-	checks, isOpen := guaranteeChecks(trial.Name, run, q, harms)
-	v.Checks = append(v.Checks, checks...)
-	if isOpen {
-		v.Open = Stalled
-	}
+	v.Gaps = e.gaps(v)
 	return v
 }
 
-// keepsBusy names what has kept the workers of a run from coming to rest, if their job is done and
-// that also changes without any fault.
-func (r *Reference) keepsBusy(run *history.Run, recurring []string) []string {
-	work := r.q.Work(run.Trace)
-	if run.Settled || len(work) == 0 || !r.IsComplete(run.Data) {
-		return nil
-	}
-	last := work[len(work)-1]
-	source := cmp.Or(last.Collection, last.Name)
-	isInSource := func(subject string) bool { return IsWithin(subject, source) }
-	if slices.Contains(r.unsteady, source) || slices.ContainsFunc(recurring, isInSource) {
-		return []string{source}
-	}
-	return nil
+// Preview judges one run before the controls are in. It has only the findings that no control can
+// excuse.
+func Preview(e *Evidence, result Result) Row {
+	return e.judge(result, (*Reference).mayExcuse)
 }
 
-// IsViolated reports whether a check has failed.
-func IsViolated(c reports.Check) bool { return len(c.Violations) > 0 }
-
-// IsProven reports whether a check has failed in a way that no skipped job explains.
-func IsProven(c reports.Check) bool {
-	kind, _, _ := SplitHarm(&c)
-	return IsViolated(c) && (kind == Doubled || kind == Changed || c.Name == Fencing || c.Name == NextAttempt)
+func spoilsControls(row Row) bool {
+	return slices.ContainsFunc(row.Findings, func(f Finding) bool { return f.Known == "" && (f.Kind == Convergence || f.Kind == NextAttempt) })
 }
 
-// Repeats returns a failed check for each effect outside the queue that some data has more often
-// than the reference.
-func (r *Reference) Repeats(data history.Data) []reports.Check {
-	harms := slices.DeleteFunc(r.compare(data), func(h harm) bool { return h.kind != Doubled || r.q.Has(h.source) })
-	if len(harms) == 0 {
-		return nil
+func (e *Evidence) judge(result Result, isExcused excuses) Row {
+	trial, run, q := &result.Trial, result.Run, e.Queue
+	row := Row{Result: result, Open: cmp.Or(result.Observed.Open, run.Unreached)}
+	if !row.HasRun() {
+		return row
 	}
-	return dataChecks(harms)
-}
-
-// RefusedKeys returns a failed check for each kind of call that was refused because of its key.
-func RefusedKeys(data history.Data) []reports.Check { return dataChecks(refusals(data)) }
-
-// Rejected returns a call of a run without faults that never has an effect, or nil. No repetition
-// of it would show.
-func (r *Reference) Rejected(trace history.Trace) *history.Step {
-	for _, step := range trace {
-		if step.IsRejected && !r.stored[step.Name] {
-			return &step
+	isRefused := run.Trace.FirstRefusal() >= 0
+	var harms []harm
+	if want := e.References[trial.Jobs()]; want != nil && trial.IsComparable() && !mayGiveUp(trial, run.Trace, q) {
+		if field := want.dueLater(run.Data); field != "" && run.Settled && !isRefused {
+			row.Open = fmt.Sprintf("the job still waits: its %s is due in %v; shorten the queue's delays",
+				field, run.Data.Due[field].Round(time.Second))
+			return row
+		}
+		harms, row.excused = want.harmsOf(run.Data, isExcused)
+		row.IsCompared = !isRefused
+	}
+	if isRefused {
+		harms = harmsOfRefusal(run, q, harms)
+	}
+	row.addHarms(harms)
+	e.checkGuarantees(&row, harms, isRefused)
+	for _, c := range result.Observed.Checks {
+		if f, ok := FindingOf(c); ok && !(isRefused && slices.Contains(needSuccess, f.Kind)) {
+			row.Findings = append(row.Findings, f)
 		}
 	}
-	return nil
+	row.AtStake = append(row.AtStake, result.Observed.AtStake...)
+	for i := range row.Findings {
+		f := &row.Findings[i]
+		f.Fix = cmp.Or(fixOf(f, &row, harms, q), f.Fix)
+		f.Known = e.Known.Accepting(f.Name(), trial.Window(), trial.Step)
+	}
+	return row
 }
 
-// WhyUnfinished says why the job of a run without faults was not handled, or has not come to rest.
-func WhyUnfinished(trace history.Trace, q *queue.Description) string {
-	var published history.Names
-	for _, step := range trace {
-		if step.Process == history.Publisher && step.Changes {
-			published.Add(step.Collection)
+// FindingOf returns the finding of an observer's check. ok is false if that has passed.
+func FindingOf(c reports.Check) (f Finding, ok bool) {
+	if len(c.Violations) == 0 {
+		return f, false
+	}
+	kind := cmp.Or(c.ID, c.Name)
+	return Finding{Kind: kind, What: c.Violations[0].What, Fix: fixes[kind], Check: &c}, true
+}
+
+// addHarms adds a finding for each kind of harm in each subject.
+func (r *Row) addHarms(harms []harm) {
+	for _, h := range harms {
+		if !r.has(h.kind, h.subject) {
+			r.Findings = append(r.Findings, Finding{Kind: h.kind, Subject: h.subject, What: h.line, Diff: h.diff})
 		}
 	}
-	work := q.Work(trace)
-	failed := slices.IndexFunc(trace, func(s history.Step) bool { return s.Fails })
-	var why string
-	switch {
-	case trace.Restarting() != "":
-		why = trace.Restarting() + " keeps exiting by itself, but must run until SIGTERM"
-	case len(work) > 0:
-		why = fmt.Sprintf("the workers do not come to rest, and keep sending %q, as they do if the job fails each time, "+
-			"or for a recurring job; turn that off, or leave its writes out with --ignore", work[len(work)-1].Name)
-	case failed >= 0:
-		why = fmt.Sprintf("%q of %s fails with %s; if the model lacks a feature, give --mongodb local=1",
-			trace[failed].Name, trace[failed].Process, trace[failed].Result)
-	case len(published.Sorted()) == 0:
-		why = "the publisher has exited without writing a job; it must wait for its writes, and use the connection string that it is given"
-	default:
-		why = fmt.Sprintf("the publisher has written to %s, but the workers, which poll %s, have written and called nothing for it",
-			strings.Join(published.Sorted(), ", "), strings.Join(q.Collections, ", "))
-	}
-	if printed := trace.LastOutput(); printed != "" {
-		why += "; " + printed
-	}
-	return why
+}
+
+func (r *Row) has(kind, subject string) bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Kind == kind && f.Subject == subject })
 }

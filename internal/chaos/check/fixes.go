@@ -3,16 +3,16 @@ package check
 // The usual fix of each finding about a service.
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
+	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
 	"github.com/fencepost-sim/fencepost/internal/core/outbound"
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
-	"github.com/fencepost-sim/fencepost/reports"
 )
 
 const fencedEnd = "a fenced end: let each claim store a new token, and put that token into the filter of every later write to the job"
@@ -31,26 +31,41 @@ var fixes = map[string]string{
 	"I3":         fencedEnd,
 	NextAttempt:  "claim a job with one findOneAndUpdate, whose filter says that the job is free or that its lease has expired",
 	AttemptLimit: "count an attempt in the claim, and check the limit there",
+	Closing:      "renew the lease until the handler has ended, also after SIGTERM",
 }
 
-// FixOf takes a failed check, and all checks of its run. It returns "" if no fix is known.
-func FixOf(failed *reports.Check, all []reports.Check, run *history.Run, isForeign bool) string {
-	key, subject, ofData := SplitHarm(failed)
-	if !ofData {
-		return fixes[cmp.Or(failed.ID, failed.Name)]
+// fixOf takes a finding with its row, and returns "" if no fix fits.
+func fixOf(f *Finding, row *Row, harms []harm, q *queue.Description) string {
+	key, subject, run := f.Kind, f.Subject, row.Run
+	if subject == "" {
+		return fixes[key]
 	}
-	isStuck := slices.ContainsFunc(all, func(c reports.Check) bool { return c.Name == Convergence && IsViolated(c) })
+	h := harms[slices.IndexFunc(harms, func(h harm) bool { return h.kind == key && h.subject == subject })]
+	fault, _ := row.Trial.Fault()
 	cause := causeOfRepeat(run.Data, subject)
 	reuse := relationOf(run.Data, subject, outbound.ReusedKey)
 	call := relationOf(run.Data, subject, outbound.New).Call
+	isCall := state.HostOf(subject) != ""
+	isUsual := slices.ContainsFunc(q.Life, func(s history.Step) bool { return s.Collection == h.source })
 	switch {
-	case hasConflict(run.Trace) && key != Doubled:
+	case key == Extra:
+		return fmt.Sprintf("if it undoes the job's work, send it only when no attempt will follow. If it only reports the error, give --ignore %q", subject)
+	case fault == faults.Conflict && state.HostOf(row.Trial.Step) != "" && key != Doubled:
 		return "try again after the status 409: it says that a request with this key is still running, and may well succeed"
-	case (key == Lost || key == Undone) && isStuck: // the work is missing because no attempt follows
+	case h.isMissing() && row.has(Convergence, ""): // the work is missing because no attempt follows
 		return fixes[Convergence]
-	case key == Doubled && run.Trace.FirstFault() < 0 && isForeign:
-		return fixes[NextAttempt]
-	case state.HostOf(subject) == "":
+	case key == Doubled && run.Trace.FirstFault() < 0 && !q.IsProtocol():
+		return fixes[NextAttempt] + ". If only one process ever runs, give --workers 1"
+	case !isCall && !isUsual:
+		return fmt.Sprintf("only a fault leads to this write. If it only notes the error, give --ignore %s", subject)
+	case !isCall && h.risesByOne:
+		return fmt.Sprintf("if it only counts calls or attempts, as a rate limit does, give --ignore %s. Otherwise %s", subject,
+			"use one transaction for this write and the job's end")
+	case !isCall && h.how == outcome.IsSet:
+		return fmt.Sprintf("let the attempt that succeeds clear it. If it only notes an attempt, give --ignore %s", subject)
+	case !isCall && key == Doubled && subject != h.source:
+		return "one transaction for this write and the job's end, or store the job's ID with the same update, and filter by its absence"
+	case !isCall:
 		return fixes[key]
 	case key == Changed && reuse.Match != outbound.New && reuse.Name() != reuse.Earlier.Record.Source:
 		return "give each different call its own key, such as the job's ID with the call's name. If this provider keeps the keys " +
@@ -61,11 +76,15 @@ func FixOf(failed *reports.Check, all []reports.Check, run *history.Run, isForei
 		return "let a retry repeat all writes to this resource, or none: check whether the work is done before the first"
 	case key == Lost:
 		return "end the job only after the call has succeeded, and let every attempt make it"
+	case key == Changed:
+		return "send the same request in every attempt: take its values from the job, and not from the attempt"
 	case key == Doubled && cause.Match == outbound.ExpiredKey:
 		return "let the receiver drop a repeat by the job's ID. A lease and a backoff well below " + inWords(cause.Call.KeyWindow()) +
 			" help too, but not after a longer outage"
 	case cause.Match == outbound.OtherContent:
 		return "send the same body in every attempt: take a time or an ID from the job, and not from the attempt"
+	case cause.Match == outbound.FreshKey && fault == faults.LoseReply:
+		return stableKey + ". Keep it after an error too, since a call whose answer is lost may have had its effect"
 	case cause.Match == outbound.FreshKey:
 		return stableKey + ". Each attempt has sent a new key, as an SDK does that draws its own"
 	case strings.HasPrefix(subject, state.AnyMail+" "):
@@ -78,12 +97,4 @@ func FixOf(failed *reports.Check, all []reports.Check, run *history.Run, isForei
 		return stableKey + ". If the message has one, such as request_id, give the number of its field: --idempotency-field " + method + "=NUMBER"
 	}
 	return stableKey
-}
-
-// hasConflict reports whether a call has met a running request with its key.
-func hasConflict(trace history.Trace) bool {
-	return slices.ContainsFunc(trace, func(step history.Step) bool {
-		point, ok := strings.CutPrefix(step.Name, fmt.Sprintf("%s %s ", faults.Conflict, faults.Before))
-		return ok && step.Kind == history.Injection && state.HostOf(point) != ""
-	})
 }

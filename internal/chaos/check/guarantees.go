@@ -1,19 +1,17 @@
 package check
 
-// The three guarantees of any queue. Each is judged by the trace of an experiment whose right
-// answer is known, so it needs no knowledge of the queue's documents. A worker of the protocol has
-// invariants for them instead.
+// The three guarantees of any queue. Each is judged by who has changed which record and when, in
+// every run that puts it at stake. A worker of the protocol has an observer's invariants instead.
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
-	"github.com/fencepost-sim/fencepost/reports"
 )
 
 // The names of the checks.
@@ -22,172 +20,241 @@ const (
 	Fencing      = "fencing"
 	NextAttempt  = "next attempt"
 	AttemptLimit = "attempt limit"
+	Closing      = "closing"
 )
 
-var statements = map[string]string{
+// Statements says what each of those checks asks.
+var Statements = map[string]string{
 	Convergence:  "Each job ends as it does without faults, and each worker takes work again.",
-	Fencing:      "A holder that is held until another worker has its job cannot change that job afterwards.",
-	NextAttempt:  "After a crash or an error the handler starts once more, however many workers wait.",
+	Fencing:      "A worker that is frozen until another has its job cannot change that job afterwards.",
+	NextAttempt:  "After a crash or an error the work starts once more, however many workers wait.",
 	AttemptLimit: "A job that kills its worker gets no more attempts than one that fails.",
+	Closing:      "After SIGTERM a worker keeps the lease of a running handler until it has finished or released it.",
 }
 
-// New returns a check that has passed, unless there is a problem.
-func New(name, problem string) reports.Check {
-	check := reports.Check{Name: name, Statement: statements[name]}
-	if problem != "" {
-		check.Violations = []reports.Violation{{What: problem}}
-	}
-	return check
-}
-
-// guaranteeChecks returns those that a run has put to the test. isOpen says that a stall of the
-// machine leaves the answer open.
-func guaranteeChecks(row string, run *history.Run, q *queue.Description, harms []harm) (checks []reports.Check, isOpen bool) {
-	if run.Probed != "" || (!q.IsProtocol() && (!run.Settled || unfinishedJob(q, harms) != "")) {
-		checks = append(checks, New(Convergence, whyNotConverged(run, q, harms)))
-	}
-	if q.IsProtocol() || run.Unreached != "" || run.Trace.FirstFault() < 0 {
-		return checks, false
-	}
-	hasStalled := run.HasStalled()
-	switch row {
-	case rows.HeartbeatStall:
-		problem, isAmbiguous := staleChange(run.Trace, q)
-		end := slices.IndexFunc(run.Trace, func(s history.Step) bool { return s.IsStale && slices.Contains(q.Ends, s.Name) })
-		// If the job has changed hands again before that end, the end has shown nothing.
-		isLate := end >= 0 && countClaims(run.Trace[run.Trace.FirstFault():end], q) > max(1, q.Attempts)
-		if problem == "" && (isLate || (end < 0 && hasStalled)) {
-			isOpen = true
-		} else if problem != "" || !isAmbiguous {
-			checks = append(checks, New(Fencing, problem))
-		}
-	case rows.CrashDuringHandler, rows.CrashAfterError, rows.HandlerError:
-		isMissing := slices.ContainsFunc(harms, func(h harm) bool { return h.isMissing() && !h.isOfAttempts })
-		attempts, fewest, most := run.Trace.Count(history.HandlerStart), q.Attempts+1, q.Attempts+interrupted(run.Trace)
-		count := fmt.Sprintf("expected %d attempts; saw %d", fewest, attempts)
-		switch {
-		case q.Attempts == 0:
-		case attempts > most && (hasStalled || hasOutlivedLease(run, q)):
-			isOpen = true
-		case attempts > most:
-			checks = append(checks, New(NextAttempt, "the handler has started too often: "+count))
-		case attempts >= fewest:
-			checks = append(checks, New(NextAttempt, ""))
-		case isMissing || row == rows.CrashDuringHandler: // otherwise the handler has tried again by itself
-			checks = append(checks, New(NextAttempt, "the handler has not started again: "+count))
-		}
-	}
-	return checks, isOpen
-}
-
-func countClaims(trace history.Trace, q *queue.Description) (count int) {
-	for _, step := range trace {
-		if step.Kind == history.Command && q.IsClaim(step.Name) && step.Changes {
-			count++
-		}
-	}
-	return count
-}
-
-// hasOutlivedLease reports whether the attempt after the fault has lost its lease too, because its
-// handler was slow. The next claim then comes about a lease later, and is no double retry.
-func hasOutlivedLease(run *history.Run, q *queue.Description) bool {
-	var claims []time.Duration
-	for _, step := range run.Trace[run.Trace.FirstFault():] {
-		switch {
-		case step.Kind != history.Command || !step.Changes:
-		case q.IsClaim(step.Name):
-			claims = append(claims, step.At)
-		case slices.Contains(q.Ends, step.Name) && len(claims) < 2:
-			return false
-		}
-	}
-	return len(claims) > 1 && claims[1]-claims[0] > run.Lease/2
-}
+// invariants has the guarantee that each check of the protocol's observer states.
+var invariants = map[string]string{"I1": Convergence, "I2": Convergence, "recovery in time": Convergence, "I3": Fencing, "I6": NextAttempt}
 
 // Stalled is the reason for a run whose answer is open.
 const Stalled = "a stall of the machine may have changed the outcome"
 
-// interrupted counts the handlers that the first fault has hit. A crash hits all of its process.
-func interrupted(trace history.Trace) (count int) {
-	fault := trace.FirstFault()
-	for _, step := range trace[:fault] {
-		if step.Kind == history.HandlerStart && step.IsBy(&trace[fault]) {
-			count++
+// Guarantee sums up one of the three.
+type Guarantee struct {
+	Name string
+	// Runs counts those in which it was at stake.
+	Runs int
+	// Finding is the first that breaks it, and Window has its run. One that is known comes last.
+	Finding *Finding
+	Window  string
+}
+
+func guaranteeOf(name string, all []Row) Guarantee {
+	g := Guarantee{Name: name}
+	for _, row := range all {
+		if row.Open == "" && slices.Contains(row.AtStake, name) {
+			g.Runs++
+		}
+		for _, f := range row.Findings {
+			isFirst := g.Finding == nil || (g.Finding.Known != "" && f.Known == "")
+			if isFirst && (f.Kind == name || invariants[f.Kind] == name) {
+				g.Finding = &f
+				g.Window = row.Trial.Window()
+			}
 		}
 	}
-	return max(1, count)
+	return g
 }
 
-func whyNotConverged(run *history.Run, q *queue.Description, harms []harm) string {
-	switch {
-	case run.Idled > 0:
-		return fmt.Sprintf("%s has taken no job in %v after the fault, although only it could", run.Probed, run.Idled)
-	case q.IsProtocol():
-		return ""
-	case !run.Settled:
-		return "the workers have not come to rest"
+// check notes that a guarantee was at stake, and adds the problem, if there is one.
+func (r *Row) check(name, problem string) {
+	if !slices.Contains(r.AtStake, name) {
+		r.AtStake = append(r.AtStake, name)
 	}
-	return unfinishedJob(q, harms)
+	if problem != "" && !r.has(name, "") {
+		r.Findings = append(r.Findings, Finding{Kind: name, What: problem})
+	}
 }
 
-// unfinishedJob describes a job that lacks its end, or returns "".
-func unfinishedJob(q *queue.Description, harms []harm) string {
-	for _, h := range harms {
-		isOfEnd := h.subject == h.source || q.Final[topField(h.source, h.subject)]
-		if q.HoldsJobs(h.source) && isOfEnd && h.isMissing() && !h.isOfAttempts {
-			return "a job has not ended as it does without a fault: " + h.line
+// checkGuarantees takes the harms that count. A job whose key was refused fails in every attempt,
+// which says nothing about its queue.
+func (e *Evidence) checkGuarantees(row *Row, harms []harm, isRefused bool) {
+	run, q := row.Run, e.Queue
+	if run.Idled > 0 {
+		row.check(Convergence, fmt.Sprintf("%s has taken no job in %v after the fault, although only it could", run.Probed, run.Idled))
+	}
+	if q.IsProtocol() || row.Open != "" {
+		return
+	}
+	kind, _ := row.Trial.Fault()
+	if kind == faults.Freeze && run.HasRival {
+		row.check(Fencing, staleChange(run.Trace, q))
+	}
+	if isRefused {
+		return
+	}
+	want := e.References[1]
+	switch stuck := slices.IndexFunc(harms, want.lacksEnd); {
+	case !run.Settled:
+		row.check(Convergence, "the workers have not come to rest")
+	case stuck >= 0:
+		row.check(Convergence, "a job has not ended as it does without a fault: "+harms[stuck].line)
+	case row.IsCompared && run.Trace.FirstFault() >= 0:
+		row.check(Convergence, "")
+	}
+	switch experiment := row.Trial.Experiment; {
+	case experiment.IsSlow:
+		row.check(Closing, lostWhileClosing(run.Trace, q, run.Lease))
+	case row.Trial.Name == rows.CrashEveryTime:
+		e.checkLimit(row)
+	case experiment.Races:
+		checkNextAttempt(row, q, slices.ContainsFunc(harms, harm.isMissing))
+	}
+}
+
+// staleChange describes the write with which a frozen worker has changed a job or a lock that
+// another had taken meanwhile, or returns "". It must overwrite what the other has written, or what
+// a claim or an end does. Both workers may rightly write the service's own records.
+func staleChange(trace history.Trace, q *queue.Description) string {
+	fault := trace.FirstFault()
+	holder := &trace[fault]
+	taken := map[history.RecordID][]string{} // the fields that others have changed
+	rival := ""
+	for _, step := range trace[fault:].Work() {
+		switch {
+		case step.InTransaction && step.Name != history.Commit:
+		case !step.IsBy(holder):
+			for _, c := range step.Changed {
+				if c.Source == q.Jobs || slices.Contains(q.Locks, c.Source) || (rival == "" && q.Has(c.Source)) {
+					taken[c.RecordID] = append(taken[c.RecordID], c.Fields...)
+				}
+			}
+			rival = step.Process
+		case q.IsClaim(step.Name): // it holds the job again
+			return ""
+		case !q.IsPoll(step.Name):
+			overwrites := func(c history.Change) bool {
+				fields, isTaken := taken[c.RecordID]
+				return isTaken && !c.Creates && (c.Deletes || slices.ContainsFunc(c.Fields, func(field string) bool {
+					return slices.Contains(fields, field) || q.Claimed[c.Source+"."+field] || q.Final[c.Source+"."+field]
+				}))
+			}
+			if slices.ContainsFunc(step.Changed, overwrites) {
+				return fmt.Sprintf("%s has changed the job with %q after %s had taken it over", step.Process, step.Name, rival)
+			}
 		}
 	}
 	return ""
 }
 
-// staleChange describes the write with which a former holder has changed its job or the job's lock,
-// or returns "". isOpen says that it has changed a job that cannot be told from others.
-func staleChange(trace history.Trace, q *queue.Description) (problem string, isOpen bool) {
+// checkNextAttempt looks at a crash, an error, or a race without a fault. isMissing says that the
+// data lacks something.
+func checkNextAttempt(row *Row, q *queue.Description, isMissing bool) {
+	trace := row.Run.Trace
 	fault := trace.FirstFault()
-	holder := &trace[fault]
-	type document struct{ collection, id string }
-	takenBy := map[document]string{}
-	rival := ""
-	for _, step := range trace[fault:] {
-		isJob := step.Collection == q.Jobs
-		isLock := q.Has(step.Collection) && step.ID != ""
-		if step.Kind != history.Command || !step.Changes || (!isJob && !isLock) {
-			continue
-		}
-		key := document{step.Collection, step.ID}
-		if !step.IsBy(holder) {
-			rival = step.Process
-			// Other workers share a counter or a log too, so a lock is what the rival has created,
-			// or what the description names.
-			if isJob || step.Creates || slices.Contains(q.Locks, step.Collection) {
-				takenBy[key] = step.Process
-			}
-			continue
-		}
-		if q.IsClaim(step.Name) { // it holds a job again
-			break
-		}
-		if !step.IsStale || step.Creates || q.IsRoutine(step.Name) {
-			continue
-		}
-		_, hasUnknown := takenBy[document{step.Collection, ""}]
-		switch isKnown := step.ID != "" && !hasUnknown; {
-		case isKnown && takenBy[key] == "": // no other worker has touched that document
-		case isKnown || q.Attempts == 1:
-			return fmt.Sprintf("%s has changed the job with %q after %s had taken it over",
-				step.Process, step.Name, cmp.Or(takenBy[key], rival, "another worker")), false
-		default:
-			isOpen = true
-		}
+	problem := startsTwice(trace, q, row.Run.Lease)
+	switch {
+	case problem != "" && row.Run.HasStalled():
+		row.Open = Stalled
+	case problem != "":
+		row.check(NextAttempt, problem)
+	case fault < 0:
+	case slices.ContainsFunc(trace[fault:].Work(), func(s history.Step) bool { return !s.IsBy(&trace[fault]) || q.IsClaim(s.Name) }):
+		row.check(NextAttempt, "")
+	case isMissing && trace.Work().CountOf(q.Finish) == 0:
+		row.check(NextAttempt, "no worker has taken the job again")
 	}
-	return "", isOpen
 }
 
-// MayGiveUp reports whether a run's job need not end as it does without faults. A queue may limit
+// startsTwice describes a call or an end that more workers have sent after the fault than the job
+// has of them, or returns "". A worker counts once it has changed something, as its claim does. An
+// attempt that outlives its lease is rightly followed by another.
+func startsTwice(trace history.Trace, q *queue.Description, lease time.Duration) string {
+	fault := trace.FirstFault()
+	tookAt := map[string]time.Duration{}   // by actor
+	senders := map[string][]history.Step{} // by name: the first of each actor
+	var finishedAt time.Duration
+	for _, step := range trace[max(0, fault):] {
+		if !step.Writes || step.IsBackground || step.Process == history.Publisher {
+			continue
+		}
+		at, hasTaken := tookAt[step.Actor()]
+		isVictim := fault >= 0 && step.IsBy(&trace[fault])
+		if !hasTaken && step.Kind == history.Command && step.Changes && (!isVictim || q.IsClaim(step.Name)) {
+			tookAt[step.Actor()] = step.At
+		}
+		earlier, usual := senders[step.Name], q.Life.CountOf(step.Name)
+		counts := hasTaken && usual > 0 && (step.Kind == history.Call || step.Name == q.Finish)
+		if !counts || slices.ContainsFunc(earlier, func(s history.Step) bool { return s.IsBy(&step) }) {
+			continue
+		}
+		senders[step.Name] = append(earlier, step)
+		if len(earlier) >= usual {
+			last := earlier[len(earlier)-1]
+			if (at-tookAt[last.Actor()]).Abs() < lease/2 || (finishedAt > 0 && finishedAt < at) {
+				return fmt.Sprintf("%s and %s have both run the job, and sent %q", last.Process, step.Process, step.Name)
+			}
+		}
+		if step.Name == q.Finish && step.Changes && len(earlier)+1 == usual {
+			finishedAt = step.At
+		}
+	}
+	return ""
+}
+
+// lostWhileClosing takes a run whose worker has got SIGTERM in a slow handler. If it had renewed
+// its lease until then, this describes how it has lost the job without giving it up. Otherwise it
+// is "".
+func lostWhileClosing(trace history.Trace, q *queue.Description, lease time.Duration) string {
+	fault := trace.FirstFault()
+	holder, before := &trace[fault], trace[:fault].Work()
+	isRenewal := func(s history.Step) bool { return q.Renews(&s) && s.At-before[0].At >= lease/10 }
+	if !slices.ContainsFunc(before, isRenewal) || slices.ContainsFunc(before, func(s history.Step) bool { return !s.IsBy(holder) }) {
+		return ""
+	}
+	rival := ""
+	for _, step := range trace[fault:] {
+		switch {
+		case !step.IsBy(holder):
+			if step.IsWork() && rival == "" {
+				rival = step.Process
+			}
+		case rival == "" && step.IsWork() && q.Has(step.Collection) && before.CountOf(step.Name) == 0: // it has released the job
+			return ""
+		case rival != "" && step.Writes && !step.IsBackground && !q.IsClaim(step.Name) && !q.IsPoll(step.Name):
+			return fmt.Sprintf("%s has stopped renewing its lease at SIGTERM, and sent %q after %s had taken the job", step.Process, step.Name, rival)
+		}
+	}
+	return ""
+}
+
+// checkLimit compares the attempts of a job that kills its worker with those of one that fails.
+func (e *Evidence) checkLimit(crashing *Row) {
+	failing, q := e.runOf(rows.ErrorEveryTime), e.Queue
+	if failing == nil || e.References[1].dueLater(failing.Data) != "" {
+		return
+	}
+	crashed, failed := crashing.Run.Trace.Count(history.HandlerStart), failing.Trace.Count(history.HandlerStart)
+	hasSucceeded := CountEffects(failing.Trace, q) > 0 // the handler has tried again by itself
+	problem := ""
+	if !HasNoLimit(failing.Trace, q) && !hasSucceeded && crashed > failed {
+		problem = fmt.Sprintf("a job that fails is given up after %d attempts, but one that kills its worker got %d", failed, crashed)
+	}
+	crashing.check(AttemptLimit, problem)
+}
+
+// runOf returns the run of a row, or nil if that has not had its fault.
+func (e *Evidence) runOf(row string) *history.Run {
+	for _, result := range e.Results {
+		if result.Trial.Name == row && result.Run.Trace.FirstFault() >= 0 {
+			return result.Run
+		}
+	}
+	return nil
+}
+
+// mayGiveUp reports whether a run's job need not end as it does without faults. A queue may limit
 // the attempts, and it records each error.
-func MayGiveUp(trial rows.Trial, trace history.Trace, q *queue.Description) bool {
+func mayGiveUp(trial *rows.Trial, trace history.Trace, q *queue.Description) bool {
 	return trial.Name == rows.ErrorEveryTime || (trial.Name == rows.CrashEveryTime && !HasNoLimit(trace, q))
 }
 
@@ -196,21 +263,10 @@ func HasNoLimit(trace history.Trace, q *queue.Description) bool {
 	return trace.Count(history.HandlerStart) > rows.MaxAttempts*max(1, q.Attempts)
 }
 
-// Limit compares the attempts of a job that kills its worker with those of one that fails.
-func Limit(crashes, failures history.Trace, q *queue.Description) reports.Check {
-	crashed, failed := crashes.Count(history.HandlerStart), failures.Count(history.HandlerStart)
-	hasSucceeded := CountEffects(failures, q) > 0 // the handler has tried again by itself
-	if HasNoLimit(failures, q) || hasSucceeded || crashed <= failed {
-		return New(AttemptLimit, "")
-	}
-	return New(AttemptLimit, fmt.Sprintf("a job that fails is given up after %d attempts, but one that kills its worker got %d",
-		failed, crashed))
-}
-
 // CountEffects counts the first steps of handlers that have had an effect.
 func CountEffects(trace history.Trace, q *queue.Description) (count int) {
 	for i, step := range trace {
-		if step.Changes && slices.Contains(q.Starts, step.Name) && (!step.InTransaction || isCommitted(trace[i:])) {
+		if step.Changes && !step.IsBackground && slices.Contains(q.Starts, step.Name) && (!step.InTransaction || isCommitted(trace[i:])) {
 			count++
 		}
 	}
@@ -232,6 +288,3 @@ func isCommitted(trace history.Trace) bool {
 	}
 	return false
 }
-
-// IsGuarantee reports whether a name is that of a check of this file.
-func IsGuarantee(name string) bool { return statements[name] != "" }

@@ -1,8 +1,7 @@
 package check
 
 import (
-	"fmt"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
@@ -11,89 +10,74 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 )
 
-var jobLife = &queue.Description{
-	Foreign: "it polls jobs", Jobs: "jobs", Collections: []string{"jobs", "locks"}, Claims: []string{"claim"}, Ends: []string{"end"}, Attempts: 1,
-}
-
-// traceOf parses steps such as "a claim": a process, and what it does. A command may be followed by
-// "stale", "uncommitted", "refused" and the ID of another job.
-func traceOf(text string) (trace history.Trace) {
-	for line := range strings.SplitSeq(text, ",") {
-		words := strings.Fields(line)
-		step := history.Step{Process: words[0], Name: words[1], Collection: "jobs", ID: "1", Changes: true}
-		switch step.Name {
-		case "starts":
-			step = history.Step{Process: words[0], Kind: history.HandlerStart}
-		case "lock", "unlock", "count":
-			step.Collection = "locks"
-			step.Creates = step.Name == "lock"
-		case "fault":
-			step = history.Step{Process: words[0], Kind: history.Injection}
-		}
-		for _, word := range words[2:] {
-			switch word {
-			case "stale":
-				step.IsStale = true
-			case "uncommitted":
-				step.InTransaction = true
-			case "refused":
-				step.Changes = false
-			default:
-				step.ID = word
-			}
-		}
-		trace = append(trace, step)
-	}
-	return trace
-}
-
-func TestATraceDecidesAGuaranteeUnlessAStallLeavesItOpen(t *testing.T) {
-	const first, takeover = "a claim, a starts, a fault", ", b claim, b starts"
+func TestATraceDecidesAGuarantee(t *testing.T) {
+	const locking = "a lock, a pay, a end, a unlock"
+	const held, takeover = "a claim, a pay, a fault", ", b claim 60s, b pay"
+	slow := rows.Trial{Experiment: rows.Experiment{Kind: history.Restart, IsSlow: true}}
 	for _, c := range []struct {
-		row, trace string
-		stall      time.Duration
-		want       string
+		trial             rows.Trial
+		life, trace, want string
 	}{
-		{rows.HeartbeatStall, first + takeover + ", a end stale", 0, "fencing: true"},
-		{rows.HeartbeatStall, first + takeover + ", a heartbeat stale", time.Minute, "fencing: true"},
-		{rows.HeartbeatStall, first + takeover + ", a end stale refused, b end", time.Minute, "fencing: false"},
-		{rows.HeartbeatStall, first + takeover + ", a end stale 2", 0, "fencing: false"},
-		{rows.HeartbeatStall, first + takeover + ", a claim stale, a end stale", 0, Stalled},
-		{rows.HeartbeatStall, first + ", b lock" + takeover + ", a unlock stale, a end stale refused", 0, "fencing: true"},
-		{rows.HeartbeatStall, first + ", b lock" + takeover + ", a unlock stale refused, a end stale refused", 0, "fencing: false"},
-		{rows.HeartbeatStall, first + ", b count" + takeover + ", a count stale, a end stale refused", 0, "fencing: false"},
-		{rows.HeartbeatStall, first + takeover, time.Minute, Stalled},
-		{rows.CrashDuringHandler, first + takeover, 0, "next attempt: false"},
-		{rows.CrashDuringHandler, first, 0, "next attempt: true"},
-		{rows.HandlerError, first + takeover + ", c claim, c starts", 0, "next attempt: true"},
-		{rows.HandlerError, first + takeover + ", c claim, c starts", time.Minute, Stalled},
-		{rows.HandlerError, first + ", a end", 0, ""}, // the handler has repeated its call
+		{freeze, plainly, held + takeover + ", a end, b end futile", Fencing},
+		{freeze, plainly, held + takeover + ", a renew, b end", Fencing},
+		{freeze, plainly, held + takeover + ", a end futile, b end", ""},
+		{freeze, plainly, held + takeover + ", a note, b end", ""},
+		{freeze, plainly, held + takeover + ", a end-other, b end", ""},
+		{freeze, plainly, held + takeover + ", a claim, a end", ""},
+		{freeze, plainly, held + takeover + ", b limit, a limit, b end", ""},
+		{freeze, locking, "a lock, a pay, a fault, b lock, b pay, a end, a unlock", Fencing},
+		{freeze, locking, "a lock, a pay, a fault, b lock, b pay, a end, a unlock futile, b unlock", ""},
+
+		{crash, plainly, held + takeover + ", b end", ""},
+		{crash, plainly, held + takeover + ", c claim, c pay, c end", NextAttempt},
+		{crash, plainly, held + ", b claim 60s, c claim, b end futile, c end", NextAttempt}, // the handler returns early
+		{crash, plainly, held + takeover + ", b end, c claim 200s, c pay", NextAttempt},
+		{crash, plainly, held + takeover + ", c claim 120s, c pay, c end", ""}, // b has outlived its lease
+		{crash, locking, "a lock, a fault, b lock, b pay, b end, b unlock, c lock, c unlock", ""},
+		{refusal, plainly, "a claim, a fault, a pay, a end", ""},
+		{refusal, plainly, "a claim, a fault, a fail, a claim, b claim, a pay, b pay, b end", NextAttempt},
+
+		{slow, plainly, "a claim, a pay, a renew 20s, a fault, b claim 80s, b pay, a end futile, b end", Closing},
+		{slow, plainly, "a claim, a pay, a renew 20s, a fault, a renew 40s, a end", ""},
+		{slow, plainly, "a claim, a pay, a renew 20s, a fault, b claim 80s, b pay, b end", ""},      // it has exited
+		{slow, plainly, "a claim, a pay, a fault 50s, b claim 60s, b pay, a end futile, b end", ""}, // it never renews
 	} {
-		run := &history.Run{Settled: true, Lease: time.Second, Slow: c.stall, Trace: traceOf(c.trace)}
-		got := ""
-		checks, isOpen := guaranteeChecks(c.row, run, jobLife, nil)
-		if isOpen {
-			got = Stalled
+		run := runOf(c.trace, job(""), paid)
+		run.HasRival = true
+		if got := evidenceOf(t, "", runOf(c.life, job(""), paid)).with(c.trial, run).last().names(); got != c.want {
+			t.Errorf("%q: want %q, got %q", c.trace, c.want, got)
 		}
-		for _, check := range checks {
-			got += fmt.Sprint(check.Name, ": ", IsViolated(check))
-		}
-		if got != c.want {
-			t.Errorf("%s after %q: want %q, got %q", c.row, c.trace, c.want, got)
+	}
+}
+
+func TestAStallLeavesASecondAttemptOpen(t *testing.T) {
+	run := runOf("a claim, a fault, b claim, b pay, c claim, c pay, c end", job(""), paid)
+	run.Slow = time.Minute
+	if row := evidenceOf(t, "", runOf(plainly, job(""), paid)).with(crash, run).last(); row.Open != Stalled || row.Fails() {
+		t.Errorf("got %q, %s", row.Open, row.names())
+	}
+}
+
+func TestALimitOfAttemptsMustCoverCrashes(t *testing.T) {
+	attempts := func(count int) *history.Run {
+		run := runOf("a claim", `jobs {"_id": 1, "status": "dead"}`)
+		run.Trace = append(run.Trace, slices.Repeat(traceOf("a starts, a fault"), count)...)
+		return run
+	}
+	for crashes, want := range map[int]string{3: "", 5: AttemptLimit} {
+		e := evidenceOf(t, "", runOf(plainly, job(""), paid)).with(rows.Trial{Name: rows.ErrorEveryTime}, attempts(3))
+		if got := e.with(rows.Trial{Name: rows.CrashEveryTime}, attempts(crashes)).last().names(); got != want {
+			t.Errorf("%d crashes: want %q, got %q", crashes, want, got)
 		}
 	}
 }
 
 func TestAWriteInATransactionIsAnEffectOnlyWithItsCommit(t *testing.T) {
-	q := &queue.Description{Starts: []string{"pay"}}
-	for text, want := range map[string]int{
-		"a pay, a fault, b pay": 2,
-		"a pay uncommitted, a fault, b pay uncommitted, b commitTransaction":             1,
-		"a pay uncommitted, a starts, a pay uncommitted, a commitTransaction":            1,
-		"a pay uncommitted, a commitTransaction, b pay uncommitted, b commitTransaction": 2,
-	} {
-		if got := CountEffects(traceOf(text), q); got != want {
-			t.Errorf("%s: %d effects, want %d", text, got, want)
-		}
+	write := func(process string) history.Step {
+		return history.Step{Process: process, Name: "pay", Changes: true, InTransaction: true}
+	}
+	commit := history.Step{Process: "b", Name: history.Commit}
+	if got := CountEffects(history.Trace{write("a"), write("b"), commit}, &queue.Description{Starts: []string{"pay"}}); got != 1 {
+		t.Errorf("got %d effects", got)
 	}
 }

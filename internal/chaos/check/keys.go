@@ -15,7 +15,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
-	"github.com/fencepost-sim/fencepost/reports"
 )
 
 // relationOf returns the last call with a name and one of the matches, of which it prefers the
@@ -58,11 +57,11 @@ func withCauses(harms []harm, data history.Data) []harm {
 // isReverted reports whether a call has set a resource back that calls of a name write.
 func isReverted(data history.Data, name string) bool {
 	_, resource, _ := strings.Cut(name, " ")
-	return slices.ContainsFunc(Reverted(data), func(call string) bool { return strings.HasSuffix(call, " "+resource) })
+	return slices.ContainsFunc(reverted(data), func(call string) bool { return strings.HasSuffix(call, " "+resource) })
 }
 
-// Reverted names the calls that have set their resource back to an earlier state.
-func Reverted(data history.Data) (names []string) {
+// reverted names the calls that have set their resource back to an earlier state.
+func reverted(data history.Data) (names []string) {
 	for _, r := range data.Relations {
 		if r.Match == outbound.Reverts {
 			names = append(names, r.Name())
@@ -107,46 +106,49 @@ func refusals(data history.Data) (harms []harm) {
 	return harms
 }
 
-// checksOfRefusal judges a run in which a key was refused. Its job then fails in every attempt,
-// and all that follows from that has the same fix. What remains is an effect that the retry had
-// doubled before, and a write that the queue should have fenced.
-func checksOfRefusal(row string, run *history.Run, q *queue.Description, harms []harm) []reports.Check {
+// harmsOfRefusal takes a run in which a key was refused. Its job then fails in every attempt, and
+// all that follows from that has the same fix. What remains is an effect that the retry had doubled
+// before.
+func harmsOfRefusal(run *history.Run, q *queue.Description, harms []harm) []harm {
 	before := run.Trace[:run.Trace.FirstRefusal()]
 	retry := before[max(0, before.FirstFault()):]
-	harms = slices.DeleteFunc(harms, func(h harm) bool {
+	return append(refusals(run.Data), slices.DeleteFunc(harms, func(h harm) bool {
 		isCause := func(s history.Step) bool { return s.Changes && (s.Name == h.source || s.Collection == h.source) }
 		return h.kind != Doubled || q.Has(h.source) || !slices.ContainsFunc(retry, isCause)
-	})
-	checks := dataChecks(append(refusals(run.Data), harms...))
-	if row == rows.HeartbeatStall && !q.IsProtocol() && run.Trace.FirstFault() >= 0 {
-		if problem, _ := staleChange(run.Trace, q); problem != "" {
-			checks = append(checks, New(Fencing, problem))
-		}
-	}
-	return checks
+	})...)
 }
 
-// NeedSuccess has the further checks that a job cannot pass once its call is refused.
-var NeedSuccess = []string{"I1", "recovery in time", "as in the simulation", AttemptLimit}
+// needSuccess has an observer's checks that a job cannot pass once its call is refused.
+var needSuccess = []string{"I1", "recovery in time", "as in the simulation"}
 
-// TrustedHosts names those at which a key has made a repeat harmless, each with the window that was
-// assumed for it.
-func TrustedHosts(data history.Data) (hosts []string) {
-	for _, r := range data.Relations {
-		if r.Match == outbound.SameKey {
-			hosts = append(hosts, state.HostOf(r.Name())+" (for a retry within "+inWords(r.Call.KeyWindow())+")")
+// assumptionsOf lists what the runs take for granted of the providers.
+func assumptionsOf(all []Row) (sentences []string) {
+	var hosts, calls []string
+	for _, row := range all {
+		calls = append(calls, reverted(row.Run.Data)...)
+		for _, r := range row.Run.Data.Relations {
+			if r.Match == outbound.SameKey {
+				hosts = append(hosts, state.HostOf(r.Name())+" (for a retry within "+inWords(r.Call.KeyWindow())+")")
+			}
 		}
 	}
-	return hosts
+	list := func(names []string) string {
+		return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", ")
+	}
+	if len(hosts) > 0 {
+		sentences = append(sentences, "It rests on these hosts honouring idempotency keys: "+list(hosts)+
+			". If one forgets sooner, give --idempotency-window")
+	}
+	if len(calls) > 0 {
+		sentences = append(sentences, "It rests on no harm coming from these calls, by which a retry sets a resource back for a while: "+list(calls))
+	}
+	return sentences
 }
 
-// SeveralJobs is the load in which jobs can share a key.
-const SeveralJobs = 3
-
-// SharedKeys takes two runs without faults, of one job and of several. It names the calls that were
+// sharedKeys takes two runs without faults, of one job and of several. It names the calls that were
 // dropped because another job had used their key: fewer have had an effect than there are jobs, and
 // more were dropped than a single job drops of its own.
-func SharedKeys(one, several history.Data) (names []string) {
+func sharedKeys(one, several history.Data) (names []string) {
 	count := func(data history.Data) (effects, dropped map[string]int) {
 		effects, dropped = map[string]int{}, map[string]int{}
 		for _, r := range data.Relations {
@@ -161,7 +163,7 @@ func SharedKeys(one, several history.Data) (names []string) {
 	usualEffects, usualDropped := count(one)
 	effects, dropped := count(several)
 	for _, name := range slices.Sorted(maps.Keys(dropped)) {
-		if dropped[name] > usualDropped[name] && effects[name] < SeveralJobs*usualEffects[name] {
+		if dropped[name] > usualDropped[name] && effects[name] < rows.Batch*usualEffects[name] {
 			names = append(names, name)
 		}
 	}

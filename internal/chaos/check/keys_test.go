@@ -1,42 +1,22 @@
 package check
 
 import (
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
-	"github.com/fencepost-sim/fencepost/internal/core/outbound"
 )
 
-// called returns the data of a run that makes a call every six minutes, such as `PUT /a {"n": 1}`.
-func called(lines ...string) (data history.Data) {
-	var ledger outbound.Ledger[bool]
-	for i, line := range lines {
-		words := strings.SplitN(line, " ", 3)
-		call := outbound.HTTP("pay.example", httptest.NewRequest(words[0], words[1], nil), []byte(words[2]))
-		call.UseUsualKey()
-		call.At = call.At.Add(time.Duration(i) * 6 * time.Minute)
-		relation, _ := ledger.Find(call)
-		if relation.Match.HasEffect() {
-			ledger.Add(call, true)
-		}
-		data.Relations = append(data.Relations, relation)
-	}
-	data.Records = ledger.Records()
-	return data
-}
-
-func wantAll(t *testing.T, text string, parts ...string) {
+// judgeCalls returns the verdict on a crash that leads to other calls than the first list.
+func judgeCalls(t *testing.T, plain, calls []string) (row Row, text string) {
 	t.Helper()
-	for _, part := range parts {
-		if !strings.Contains(text, part) {
-			t.Errorf("want %q in:\n%s", part, text)
-		}
+	v := Judge(evidenceOf(t, "", runOf(plainly, plain...)).with(crash, runOf(recovered, calls...)))
+	text = strings.Join(v.Assumptions, "\n")
+	for _, f := range v.Rows[0].Findings {
+		text += f.What + strings.Join(f.Diff, "\n") + "\nfix: " + f.Fix
 	}
+	return v.Rows[0], text
 }
 
 func TestADoubledCallSaysWhyItWasNoRepeat(t *testing.T) {
@@ -52,55 +32,66 @@ func TestADoubledCallSaysWhyItWasNoRepeat(t *testing.T) {
 			[]string{"the two differ in at, token", "00:06:01", "fix: send the same body"},
 		},
 	} {
-		plain := called(c.first)
-		run := &history.Run{Data: called(c.first, c.second)}
-		harms := referenceOf(jobLife, plain, plain, plain).compare(run.Data)
-		checks := dataChecks(withCauses(harms, run.Data))
-		v := checks[0].Violations[0]
-		v.Story += "fix: " + FixOf(&checks[0], checks, run, false)
-		wantAll(t, v.What+v.Story, c.want...)
-		if strings.Contains(v.What+v.Story, "-secret") {
-			t.Errorf("a secret is shown: %+v", v)
+		_, text := judgeCalls(t, []string{c.first}, []string{c.first, c.second})
+		wantAll(t, text, c.want...)
+		if strings.Contains(text, "-secret") {
+			t.Errorf("a secret is shown: %s", text)
 		}
 	}
 }
 
 func TestARetryThatSetsAResourceBackMustFinishItsWrites(t *testing.T) {
 	const processing, shipped = `PUT /status {"is": "processing"}`, `PUT /status {"is": "shipped"}`
-	plain := called(processing, shipped)
-	want := referenceOf(jobLife, plain, plain, plain)
-	whole := called(processing, shipped, processing, shipped)
-	if harms := want.compare(whole); len(harms) > 0 || !slices.Equal(Reverted(whole), []string{"PUT pay.example/status"}) {
-		t.Errorf("a whole retry has the harms %+v, and sets %q back", harms, Reverted(whole))
+	plain := []string{processing, shipped}
+	row, text := judgeCalls(t, plain, slices.Repeat(plain, 2))
+	if wantAll(t, text, "sets a resource back for a while: PUT pay.example/status"); row.Fails() {
+		t.Errorf("a whole retry has %s", row.names())
 	}
-	run := &history.Run{Data: called(processing, shipped, processing)}
-	checks := dataChecks(withCauses(want.compare(run.Data), run.Data))
-	wantAll(t, checks[0].Violations[0].What+FixOf(&checks[0], checks, run, false), "has set its resource back", "repeat all writes")
-}
-
-func TestAKeyThatASecondEndpointRefusesNamesItsScope(t *testing.T) {
-	run := &history.Run{Data: called(`POST /charges {"idempotency_key": "a"}`, `POST /refunds {"idempotency_key": "a"}`)}
-	checks := RefusedKeys(run.Data)
-	wantAll(t, FixOf(&checks[0], checks, run, false), "--idempotency-scope pay.example=endpoint")
+	_, text = judgeCalls(t, plain, append(plain, processing))
+	wantAll(t, text, "has set its resource back", "repeat all writes")
 }
 
 func TestWhatFollowsFromARefusedKeyIsNoFinding(t *testing.T) {
-	const charge = "POST pay.example/charges"
-	effect := func(name string) history.Step { return history.Step{Kind: history.Call, Name: name, Changes: true} }
-	run := &history.Run{
-		Data: called(`POST /charges {"idempotency_key": "a", "try": 1}`, `POST /charges {"idempotency_key": "a", "try": 2}`),
-		Trace: slices.Concat(history.Trace{effect("mail"), effect(charge)}, traceOf("a fault, b claim"),
-			history.Trace{effect("mail"), {Kind: history.Call, Name: charge, ReusesKey: true}, effect("alert")}),
+	const first, line = `POST /charges {"idempotency_key": "a", "try": 1}`, `stats {"_id": "all", "cents": 1}`
+	for second, want := range map[string]string{
+		`POST /charges {"idempotency_key": "a", "try": 2}`: "send the same request in every attempt",
+		`POST /refunds {"idempotency_key": "a", "try": 1}`: "--idempotency-scope pay.example=endpoint",
+	} {
+		run := runOf("a claim, a total, a pay, a fault, b claim, b total, b pay futile",
+			`jobs {"_id": 1, "status": "open"}`, `stats {"_id": "all", "cents": 2}`, first, second, `POST /alerts {}`)
+		run.Trace[len(run.Trace)-1].ReusesKey = true
+		row := evidenceOf(t, "", runOf("a claim, a total, a pay, a end", job(""), line, first)).with(crash, run).last()
+		if len(row.Findings) != 2 || row.Findings[0].Kind != Changed || row.Findings[1].Name() != "doubled in stats.cents" {
+			t.Fatalf("want the refusal and the write before it, got %s", row.names())
+		}
+		wantAll(t, row.Findings[0].Fix, want)
 	}
-	checks := checksOfRefusal(rows.CrashAfterSideEffect, run, jobLife, []harm{
-		{kind: Undone, source: "jobs", subject: "jobs.status"},
-		{kind: Doubled, source: "jobs", subject: "jobs.errors"},
-		{kind: Lost, source: "receipts", subject: "receipts"},
-		{kind: Doubled, source: "alert", subject: "alert"},
-		{kind: Doubled, source: "mail", subject: "mail"},
-	})
-	if len(checks) != 2 || checks[0].Name != "changed in "+charge || checks[1].Name != "doubled in mail" {
-		t.Fatalf("want the refusal and the mail before it, got %+v", checks)
+}
+
+func TestOnlyAKeyThatDifferentJobsShareIsAGap(t *testing.T) {
+	charges := func(keys string) (lines []string) {
+		for _, key := range keys {
+			lines = append(lines, `POST /charges {"idempotency_key": "`+string(key)+`"}`)
+		}
+		return lines
 	}
-	wantAll(t, checks[0].Violations[0].What, "the two differ in try")
+	for _, c := range []struct {
+		one, several string
+		isShared     bool
+	}{
+		{"a", "abc", false},
+		{"a", "abcb", false},    // a job has lost its lease
+		{"aa", "aabbcc", false}, // each job repeats its own call
+		{"aa", "aa", false},     // the publisher always adds one job
+		{"a", "aaa", true},
+		{"a", "aba", true},
+		{"ax", "axbxcx", true},
+	} {
+		plain := runOf(plainly, charges(c.one)...)
+		e := evidenceOf(t, "", plain).with(crash, plain)
+		e.References[rows.Batch] = evidenceOf(t, "", runOf(plainly, charges(c.several)...)).References[1]
+		if got := gapsOf(e); slices.Equal(got, []string{"keys of " + charge}) != c.isShared {
+			t.Errorf("the keys %s and %s: want shared %v, got %q", c.one, c.several, c.isShared, got)
+		}
+	}
 }

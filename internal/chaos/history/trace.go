@@ -61,19 +61,52 @@ type Step struct {
 	// names one document. Fields has the top-level fields that an update removes or gives a value.
 	Collection, ID string
 	Fields         []string
-	// IsStale says that a holder sent the command after another worker had taken its job.
-	IsStale bool
+	// Target is the ID of the only record that the command can change, as its store has it, or nil.
+	Target any
+	// Changed has the records that the store says the command has changed.
+	Changed []Change
+	// Shape is the content of a call without its numbers and IDs.
+	Shape string
+	// IsBackground says that the step is not due to a job, since idle workers take it too.
+	IsBackground bool
+	// HasKey holds for a call that can conflict with a running request of its idempotency key.
+	HasKey bool
 	// IsRejected says that the server of a call has answered with a status of 400 or more.
 	// ReusesKey says that the cause is its idempotency key, which another call has had.
 	IsRejected, ReusesKey bool
 
 	// Deletes holds for a command that deletes, and Fails for one whose reply is an error.
 	Deletes, Fails bool
+	// IsWide holds for a command that may change other collections than its own.
+	IsWide bool
 	// InTransaction holds for a command whose change lasts only if a Commit follows.
 	InTransaction bool
 	// IsOwn says that a worker has sent the command to a collection outside its queue.
 	IsOwn bool
 }
+
+// RecordID identifies a record of a store. Source is its collection.
+type RecordID struct{ Source, Key string }
+
+// Change is what one step has done to one record.
+type Change struct {
+	RecordID
+	// Fields has the top-level fields that have got another value, or lost theirs.
+	Fields           []string
+	Creates, Deletes bool
+	// Shape and Values describe a created record: its fields with their constant words, and the
+	// values that may be the key of another record.
+	Shape  string
+	Values []string
+}
+
+// IsWork reports whether a worker has moved a job on with the step: by a change, or by a call.
+func (s *Step) IsWork() bool {
+	return !s.IsBackground && s.Process != Publisher && (s.Changes || (s.Kind == Call && s.Writes))
+}
+
+// Actor identifies the operating-system process of the step.
+func (s *Step) Actor() string { return fmt.Sprint(s.Process, " ", s.Incarnation) }
 
 // IsBy reports whether both steps are of one operating-system process.
 func (s *Step) IsBy(other *Step) bool {
@@ -93,6 +126,26 @@ func (t Trace) Count(kind StepKind) (n int) {
 	return n
 }
 
+// Work returns the steps with which workers have moved a job on.
+func (t Trace) Work() (work Trace) {
+	for _, step := range t {
+		if step.IsWork() {
+			work = append(work, step)
+		}
+	}
+	return work
+}
+
+// CountOf returns the number of steps with a name.
+func (t Trace) CountOf(name string) (n int) {
+	for i := range t {
+		if t[i].Name == name {
+			n++
+		}
+	}
+	return n
+}
+
 // FirstFault returns the index of the first injection, or -1.
 func (t Trace) FirstFault() int {
 	return slices.IndexFunc(t, func(s Step) bool { return s.Kind == Injection })
@@ -102,19 +155,23 @@ func (t Trace) FirstFault() int {
 const maxTimeline = 80
 
 // Timeline has a line for each step from the first job or fault on, without secrets and control
-// characters. A command that keeps failing, as the claim of a taken lock does, is shown once.
+// characters. It leaves out the background. A command that keeps failing, as the claim of a
+// taken lock does, is shown once.
 func (t Trace) Timeline() string {
 	t = t[max(0, slices.IndexFunc(t, func(s Step) bool { return s.Process == Publisher || s.Kind == Injection })):]
 	var lines []string
-	type failure struct{ process, name, result string }
-	shown := map[failure]bool{} // since the last step of another kind
+	type failure struct{ name, result string }
+	shown := map[failure]bool{} // since the last fault
 	for _, step := range t {
-		if key := (failure{step.Process, step.Name, step.Result}); step.Fails {
+		if step.IsBackground {
+			continue
+		}
+		if key := (failure{step.Name, step.Result}); step.Fails {
 			if shown[key] {
 				continue
 			}
 			shown[key] = true
-		} else if step.Kind != Output {
+		} else if step.Kind == Injection {
 			clear(shown)
 		}
 		text := step.Name
@@ -135,14 +192,16 @@ func (t Trace) Timeline() string {
 	return strings.Join(lines, "")
 }
 
-// LastOutput returns the last line that a process has printed, with its name, or "".
-func (t Trace) LastOutput() string {
+// AdviceOnFailure is for a handler that fails without a fault. It has the last line that a process
+// has printed.
+func (t Trace) AdviceOnFailure() string {
+	const advice = "If the handler needs more of an answer than an id, give --mock HOST=URL"
 	for _, step := range slices.Backward(t) {
 		if step.Kind == Output {
-			return step.Process + " has printed: " + inert.Text(clip.To(redact.Text(step.Name), 160))
+			return step.Process + " has printed: " + inert.Text(clip.To(redact.Text(step.Name), 160)) + ". " + advice
 		}
 	}
-	return ""
+	return advice
 }
 
 // Restarting names a worker that has been restarted ten times, or returns "".
@@ -160,21 +219,53 @@ func (t Trace) Restarting() string {
 	return ""
 }
 
-// IsLooping reports whether the workers' first change has been repeated so often, on the same
-// document, that its job will hardly ever end.
-func (t Trace) IsLooping() bool {
-	const repeats = 25
-	first := slices.IndexFunc(t, func(s Step) bool { return s.Changes && s.Process != Publisher })
-	if first < 0 || t[first].ID == "" {
-		return false
+// Retried returns the first step of a job that has been attempted twice in the same way, or nil. A
+// job that goes through stages takes other steps after each claim. The store must know that step.
+func (t Trace) Retried() *Step {
+	work := t.Work()
+	if len(work) == 0 || len(work[0].Changed) == 0 {
+		return nil
 	}
-	count := 0
-	for _, step := range t[first:] {
-		if step.Changes && step.Name == t[first].Name && step.ID == t[first].ID {
-			count++
+	first := &work[0]
+	var attempts [][]string
+	for _, step := range work {
+		if step.Name == first.Name && step.ID == first.ID && step.Kind == Command {
+			attempts = append(attempts, nil)
+		} else if last := len(attempts) - 1; last >= 0 && !slices.Contains(attempts[last], step.Name) {
+			attempts[last] = append(attempts[last], step.Name)
 		}
 	}
-	return count >= repeats
+	for i := 1; i < len(attempts); i++ {
+		if len(attempts[i]) > 0 && slices.Equal(attempts[i], attempts[i-1]) {
+			return first
+		}
+	}
+	return nil
+}
+
+// Takeover returns how long the job of the first fault's worker has waited for another process, or
+// zero. It counts from that worker's last change of the record that is taken.
+func (t Trace) Takeover() time.Duration {
+	fault := t.FirstFault()
+	if fault < 0 {
+		return 0
+	}
+	for _, next := range t[fault:].Work() {
+		if next.IsBy(&t[fault]) {
+			continue
+		}
+		isTaken := func(c Change) bool {
+			return slices.ContainsFunc(next.Changed, func(taken Change) bool { return taken.RecordID == c.RecordID })
+		}
+		since := t[fault].At
+		for _, step := range t[:fault].Work() {
+			if slices.ContainsFunc(step.Changed, isTaken) {
+				since = step.At
+			}
+		}
+		return next.At - since
+	}
+	return 0
 }
 
 // FirstRefusal returns the index of the first call that was refused because of its idempotency

@@ -108,3 +108,17 @@ func TestParseReadsAnUpdate(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 }
+
+func TestACommandWithManyFieldsIsNamedByThoseThatMatter(t *testing.T) {
+	var names Names
+	save := func(set bson.D) string {
+		set = append(set, bson.D{{Key: "a", Value: 1}, {Key: "b", Value: 1}, {Key: "c", Value: 1}, {Key: "runAt", Value: bson.DateTime(1)}}...)
+		update := bson.D{{Key: "$set", Value: set}, {Key: "$inc", Value: bson.D{{Key: "tries", Value: 1}}}}
+		return names.Of(Parse(bson.D{{Key: "findAndModify", Value: "jobs"}, {Key: "update", Value: update}}), "jobs")
+	}
+	running := bson.E{Key: "state", Value: "running"}
+	first, second := save(bson.D{running}), save(bson.D{running, {Key: "note", Value: 1}})
+	if want := "findAndModify jobs (runAt, state, tries, ...)"; first != want || second != want+" [note]" {
+		t.Errorf("got %q and %q", first, second)
+	}
+}

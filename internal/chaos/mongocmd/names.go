@@ -5,7 +5,6 @@ package mongocmd
 
 import (
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"regexp"
 	"slices"
@@ -30,14 +29,27 @@ func (n *Names) Of(c *Command, source string) string {
 	return n.distinct(kindOf(c.Verb, source, c.Command), c.Command)
 }
 
-// kindOf names the kind of a command, as in "update jobs (-lockedAt, status)". A
-// queue claims, renews and ends a job with the same verb, so the name has the fields that an update
-// removes and sets. Beyond the first few, a checksum stands for them.
+// kindOf names the kind of a command, as in "update jobs (-lockedAt, status)". A queue claims,
+// renews and ends a job with the same verb, so the name has the fields that an update removes and
+// sets. Of many fields it has those that tell steps apart, and then "...".
 func kindOf(verb, source string, command store.Command) string {
-	const shown = 3
-	name := verb + " " + source
-	if command.Kind != store.Update && command.Kind != store.FindAndModify {
+	const shown = 4
+	name, fields := verb+" "+source, fieldsOf(command)
+	if len(fields) > shown {
+		ranks := ranksOf(command)
+		slices.SortStableFunc(fields, func(a, b string) int { return ranks[b] - ranks[a] })
+		fields = append(slices.Sorted(slices.Values(fields[:shown-1])), "...")
+	}
+	if len(fields) == 0 {
 		return name
+	}
+	return name + " (" + strings.Join(fields, ", ") + ")"
+}
+
+// fieldsOf lists the fields that an update sets, and with a minus those that it removes.
+func fieldsOf(command store.Command) []string {
+	if command.Kind != store.Update && command.Kind != store.FindAndModify {
+		return nil
 	}
 	fields := map[string]bool{}
 	for trait := range TraitsOf(command) {
@@ -49,15 +61,30 @@ func kindOf(verb, source string, command store.Command) string {
 		}
 	}
 	maps.DeleteFunc(fields, func(field string, _ bool) bool { return fields["-"+field] })
-	sorted := slices.Sorted(maps.Keys(fields))
-	if len(sorted) > shown {
-		sum := crc32.ChecksumIEEE([]byte(strings.Join(sorted, " ")))
-		sorted = append(sorted[:shown], fmt.Sprintf("~%04x", sum&0xffff))
+	return slices.Sorted(maps.Keys(fields))
+}
+
+// ranksOf puts a status first, then what an update counts or removes, and then its dates.
+func ranksOf(command store.Command) map[string]int {
+	ranks := map[string]int{}
+	for _, operator := range command.Update {
+		fields, _ := operator.Value.(bson.D)
+		for _, field := range fields {
+			name := state.General(field.Key)
+			_, isDate := field.Value.(bson.DateTime)
+			switch {
+			case operator.Key == "$unset":
+				ranks["-"+name] = 2
+			case statusField.MatchString(field.Key):
+				ranks[name] = 3
+			case operator.Key == "$inc" || operator.Key == "$push":
+				ranks[name] = 2
+			case isDate:
+				ranks[name] = 1
+			}
+		}
 	}
-	if len(sorted) == 0 {
-		return name
-	}
-	return name + " (" + strings.Join(sorted, ", ") + ")"
+	return ranks
 }
 
 // distinct returns the kind itself for the first shape. For another it adds what differs, as in
@@ -94,8 +121,8 @@ var (
 	statusWord  = regexp.MustCompile(`^[A-Za-z_-]{1,24}$`)
 )
 
-// shapeOf lists an update's operators, the statuses and flags that it sets, and the fields of its
-// filter. It has no value that depends on the job.
+// shapeOf lists an update's operators, its fields, the statuses and flags that it sets, and the
+// fields of its filter. It has no value that depends on the job.
 func shapeOf(command store.Command) (shape []string) {
 	for _, operator := range slices.Concat(command.Update, slices.Concat(command.Pipeline...)) {
 		fields, ok := operator.Value.(bson.D)
@@ -114,6 +141,7 @@ func shapeOf(command store.Command) (shape []string) {
 	for _, field := range command.Filter {
 		shape = append(shape, "by "+state.General(field.Key))
 	}
+	shape = append(shape, fieldsOf(command)...)
 	slices.Sort(shape)
 	return slices.Compact(shape)
 }

@@ -13,19 +13,32 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
+// KeyOf returns the text of a document's _id.
+func KeyOf(id any) string {
+	if object, ok := id.(bson.ObjectID); ok {
+		return object.Hex()
+	}
+	return fmt.Sprint(id)
+}
+
 // Step describes the command before it is sent.
 func (c *Command) Step(name, source string) *history.Step {
 	step := &history.Step{
 		Kind: history.Command, Name: name, Collection: source, Creates: c.Kind == store.Insert, InTransaction: c.InTransaction(),
 		Writes:  c.IsWrite() || c.Verb == history.Commit || OutputStage(c.Body) != nil,
 		Deletes: c.Kind == store.Delete || document.Get(c.Body, "remove") == true,
+		IsWide:  c.Verb == history.Commit || c.Verb == "bulkWrite" || OutputStage(c.Body) != nil,
 	}
 	if _, isOperator := document.Get(c.Filter, "_id").(bson.D); !isOperator && document.Has(c.Filter, "_id") {
-		step.ID = fmt.Sprint(document.Get(c.Filter, "_id"))
+		step.ID = KeyOf(document.Get(c.Filter, "_id"))
+		if deletes, _ := document.Get(c.Body, "deletes").(bson.A); len(deletes) <= 1 && c.Statements == nil && !step.IsWide {
+			step.Target = document.Get(c.Filter, "_id")
+		}
 	}
 	if step.Creates {
 		if inserted, _ := document.Get(c.Body, "documents").(bson.A); len(inserted) == 1 && document.Has(c.Documents[0], "_id") {
-			step.ID = fmt.Sprint(document.Get(c.Documents[0], "_id"))
+			step.Target = document.Get(c.Documents[0], "_id")
+			step.ID = KeyOf(step.Target)
 		}
 		return step
 	}
@@ -48,7 +61,8 @@ func Complete(s *history.Step, body bson.D) {
 	isUnchanged := document.Has(body, "nModified") && !document.Has(body, "nInserted") && !s.Creates &&
 		document.Integer(document.Get(body, "nModified")) == 0
 	if document.Has(reply.Document, "_id") {
-		s.ID = fmt.Sprint(document.Get(reply.Document, "_id"))
+		s.Target = document.Get(reply.Document, "_id")
+		s.ID = KeyOf(s.Target)
 	}
 	switch {
 	case body == nil:

@@ -32,10 +32,10 @@ func (p *Process) Call(ctx context.Context, call *provider.Call) (answers bool) 
 	}
 	mayCount := !p.IsPublisher() && !call.IsRead && !r.options.Service.Ignored.Has(call.Name)
 	if mayCount {
-		r.noteWritten(p, call.Name)
+		r.noteWritten(call.Name)
 	}
-	step := &history.Step{Kind: history.Call, Name: call.Name}
-	if !r.director.Compares(p, call, mayCount) {
+	step := &history.Step{Kind: history.Call, Name: call.Name, HasKey: call.MayConflict()}
+	if !r.director.Compares(p, step, call, mayCount) {
 		step.Result = fmt.Sprintf("%d, not compared", call.Answer().Status)
 		p.record(*step)
 		return true
@@ -54,7 +54,7 @@ func (p *Process) Call(ctx context.Context, call *provider.Call) (answers bool) 
 			step.Result += ", " + callResults[performed.Match]
 		}
 		p.record(*step)
-		p.noteVisit(history.Visit{Point: call.Name, IsCommand: true, IsEffective: true, Writes: true, IsOwn: true, HasKey: call.MayConflict()})
+		p.noteVisit(history.Visit{Point: call.Name, IsCommand: true, IsEffective: true, Writes: true, IsOwn: true, HasKey: step.HasKey})
 		return true
 	}
 	outcome := r.director.Around(ctx, &Op{Process: p, Step: step}, func() Outcome {

@@ -61,7 +61,7 @@ func (p *Process) noteWrite(c *mongocmd.Command, source string) (isOwn bool) {
 		r.mu.Unlock()
 	}
 	if c.IsWrite() {
-		r.noteWritten(p, source)
+		r.noteWritten(source)
 	}
 	return !r.IsOfQueue(source) && !r.options.Service.Ignored.Has(source)
 }
@@ -97,19 +97,23 @@ func (p *Process) runCommand(x *rig.Exchange, step *history.Step) (isLost bool) 
 	}
 	call := r.Journal.Sent(p.actor, x.Request, x.Command, step.Name)
 	send := func() (isEffective bool) {
-		sent := time.Now()
-		x.Send()
-		if x.Reply != nil {
-			r.Journal.Applied(call, x.Reply)
-		}
-		if took := time.Since(sent); !step.IsOwn && took > r.Lease()/4 { // a heartbeat may have been as slow
-			r.RecordStall(took)
-		}
-		mongocmd.Complete(step, x.Reply)
+		r.director.Send(p, step, func() {
+			sent := time.Now()
+			x.Send()
+			if x.Reply != nil {
+				r.Journal.Applied(call, x.Reply)
+			}
+			if took := time.Since(sent); !step.IsOwn && took > r.Lease()/4 { // a heartbeat may have been as slow
+				r.RecordStall(took)
+			}
+			mongocmd.Complete(step, x.Reply)
+		})
 		if step.Changes {
 			p.Traffic.NoteChange(queue.Poll{Name: step.Name, Collection: step.Collection})
 		}
-		p.record(*step)
+		if step.IsBackground && step.Changes {
+			return false
+		}
 		isEffective = !x.IsWrite() || mongocmd.ParseReply(x.Reply).Documents > 0
 		p.noteVisit(history.Visit{
 			Point: step.Name, IsCommand: true, IsEffective: isEffective, Writes: step.Writes, IsOwn: step.IsOwn,

@@ -64,7 +64,7 @@ func (p *Process) withFaults(point string, task int, operation func() (isEffecti
 	return Answered
 }
 
-// Inject injects a crash, a restart or a refusal that no plan lists.
+// Inject injects a fault that no plan lists, and that needs no span.
 func (p *Process) Inject(kind faults.Kind, position faults.Position, point string) Outcome {
 	fault := faults.Fault{Kind: kind, Process: p.Name, Point: point, Position: position, Occurrence: 1}
 	switch kind {
@@ -79,9 +79,9 @@ func (p *Process) Inject(kind faults.Kind, position faults.Position, point strin
 	return p.inject(fault, 0, func() {})
 }
 
-// RecordHold records a stall after a point, which the caller brings about.
-func (p *Process) RecordHold(point string) {
-	p.recordFault(faults.Fault{Kind: faults.Stall, Process: p.Name, Point: point, Position: faults.After, Occurrence: 1}, 0)
+// RecordFreeze records a freeze that the caller brings about.
+func (p *Process) RecordFreeze(position faults.Position, point string) {
+	p.recordFault(faults.Fault{Kind: faults.Freeze, Process: p.Name, Point: point, Position: position, Occurrence: 1}, 0)
 }
 
 // RecordSkew records that the caller has moved the process's clock.

@@ -114,15 +114,17 @@ func (r *Run) ReadyTime() time.Duration {
 	return StartTime
 }
 
-// StartWorkers starts the workers, and waits until they are ready.
+// StartWorkers starts the workers that it has not started before, and waits until all are ready.
 func (r *Run) StartWorkers() error {
-	for _, worker := range r.Workers() {
+	for _, worker := range r.Workers()[r.started:] {
 		worker.Start()
 	}
+	r.started = len(r.Workers())
 	if err := r.AwaitWorkers(); err != nil {
 		return err
 	}
-	r.MarkUp()
+	r.MarkUp(r.Workers()...)
+	r.MarkUp(r.Publisher())
 	return nil
 }
 

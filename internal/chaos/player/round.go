@@ -118,7 +118,6 @@ func (r *Run) EndRound(settled, isLast bool) (*Round, error) {
 	round.Settled = settled
 	round.Slow = r.LongestStall()
 	round.Lease = r.Lease()
-	round.Age = r.Now()
 	round.Faults = finished.Faults
 	round.Unknown = finished.Unknown
 	round.Data.Unlisted = r.WrittenSources()

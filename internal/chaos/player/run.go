@@ -62,9 +62,11 @@ type Director interface {
 	Around(ctx context.Context, op *Op, perform func() Outcome) Outcome
 	// Script says what the handler does that has posted an event.
 	Script(event PostedEvent) rows.Script
+	// Send sends a command and records its step, to which it may add what the command has changed.
+	Send(p *Process, step *history.Step, send func())
 	// Compares decides whether a call is a step of a job. If not, it only gets its answer.
 	// mayCount is false for a read, and for a call of the publisher or one that the user ignores.
-	Compares(p *Process, call *provider.Call, mayCount bool) bool
+	Compares(p *Process, step *history.Step, call *provider.Call, mayCount bool) bool
 	// Record gets each step as it happens.
 	Record(p *Process, step history.Step)
 }
@@ -87,6 +89,8 @@ type Run struct {
 	options  Options
 	director Director
 	upgrades []atomic.Int64 // by worker; see Upgrade
+	workers  atomic.Int64   // see LimitWorkers
+	started  int            // the workers that StartWorkers has started
 
 	busy  sync.RWMutex // read-held during recorded operations; write-held between rounds
 	sayMu sync.Mutex
@@ -96,10 +100,8 @@ type Run struct {
 	hasLongPolls     atomic.Bool
 	resumeTokens     sync.Map
 
-	mu sync.Mutex
-	// written has the collections that a process has written, and the calls. It is true for those
-	// of the publisher.
-	written map[string]bool
+	mu      sync.Mutex
+	written map[string]bool  // the collections that a process has written, and the calls
 	markers map[string]bool  // the collections with markers of package enginemongo
 	visits  []history.Visit  // of this round
 	posts   map[string]int64 // of a foreign worker's handler in this round, by event
@@ -125,6 +127,7 @@ func Start(ctx context.Context, options Options, workers int, director Director)
 	}
 	r.Journal.SetForeign(director.Queue().Foreign)
 	r.addPrograms(workers)
+	r.LimitWorkers(workers)
 	if err := r.followChanges(); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
@@ -183,13 +186,6 @@ func (r *Run) IsCompared(source string) bool {
 	return !isOfProtocol && !r.markers[source] && !r.options.Service.Ignored.Has(source)
 }
 
-// IsPublished reports whether the publisher has written a collection.
-func (r *Run) IsPublished(collection string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.written[collection]
-}
-
 // WrittenSources names the compared collections that a process has written, and the calls.
 func (r *Run) WrittenSources() []string {
 	r.mu.Lock()
@@ -198,10 +194,10 @@ func (r *Run) WrittenSources() []string {
 	return slices.DeleteFunc(sources, func(source string) bool { return !r.IsCompared(source) })
 }
 
-func (r *Run) noteWritten(p *Process, source string) {
+func (r *Run) noteWritten(source string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.written[source] = r.written[source] || p.IsPublisher()
+	r.written[source] = true
 }
 
 func (r *Run) say(process, what string) {

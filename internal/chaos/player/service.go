@@ -77,8 +77,11 @@ func (r *Run) addPrograms(workers int) {
 // Publisher returns the program that publishes.
 func (r *Run) Publisher() *rig.Program { return r.Programs[len(r.Programs)-1] }
 
-// Workers returns all other programs.
-func (r *Run) Workers() []*rig.Program { return r.Programs[:len(r.Programs)-1] }
+// Workers returns the other programs, as far as LimitWorkers allows.
+func (r *Run) Workers() []*rig.Program { return r.Programs[:r.workers.Load()] }
+
+// LimitWorkers makes the run do without its further workers, which must not have started.
+func (r *Run) LimitWorkers(count int) { r.workers.Store(int64(count)) }
 
 // version returns the i-th worker's command.
 func (r *Run) version(i int) string {

@@ -10,8 +10,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -41,8 +43,19 @@ func written(write func(http.ResponseWriter)) *answer {
 	return &answer{status: recorder.Code, header: recorder.Header(), body: recorder.Body.Bytes()}
 }
 
+// idOf returns the ID in the provider's own answer. A call with an effect creates something new,
+// and any other finds the same each time. The digits suit a client that expects a text or a number.
+func idOf(call *outbound.Call, isNew bool) string {
+	const lowest = 700_000_000_000_000 // no Unix time is near it, in any unit
+	number := uint64(crc32.ChecksumIEEE(fmt.Append(nil, call.Record)))
+	if isNew {
+		number = rand.Uint64N(lowest / 7)
+	}
+	return fmt.Sprint(lowest + number)
+}
+
 // ownAnswer is the least that a client takes for a success.
-func ownAnswer(request *http.Request, call *outbound.Call) *answer {
+func ownAnswer(request *http.Request, call *outbound.Call, isNew bool) *answer {
 	switch operation := call.AWSOperation(); {
 	case outbound.IsGRPC(request.Header):
 		const emptyMessage = "\x00\x00\x00\x00\x00"
@@ -59,7 +72,7 @@ func ownAnswer(request *http.Request, call *outbound.Call) *answer {
 		body := fmt.Sprintf("<%sResponse><%[1]sResult></%[1]sResult></%[1]sResponse>", operation)
 		return &answer{status: http.StatusOK, header: http.Header{"Content-Type": {"text/xml"}}, body: []byte(body)}
 	}
-	return jsonAnswer(http.StatusOK, "{}")
+	return jsonAnswer(http.StatusOK, fmt.Sprintf(`{"id":%q}`, idOf(call, isNew)))
 }
 
 const grpcStatus = "Grpc-Status"
@@ -114,9 +127,9 @@ func (e *Endpoint) serveCall(w http.ResponseWriter, request *http.Request, host,
 		panic(http.ErrAbortHandler)
 	}
 	described := outbound.HTTP(host, request, body)
-	call := e.provider.newCall(described, func() *answer {
+	call := e.provider.newCall(described, func(isNew bool) *answer {
 		if target == nil {
-			return ownAnswer(request, described)
+			return ownAnswer(request, described, isNew)
 		}
 		defer e.provider.clock.Busy()() // a mock has the real time
 		return askMock(target, request, body)

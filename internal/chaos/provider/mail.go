@@ -108,7 +108,7 @@ func (s *mailSession) Data(message io.Reader) error {
 		return err
 	}
 	e := s.endpoint
-	call := e.provider.newCall(outbound.Mail(s.host, s.from, s.to, string(data)), func() *answer { return &answer{status: http.StatusOK} })
+	call := e.provider.newCall(outbound.Mail(s.host, s.from, s.to, string(data)), func(bool) *answer { return &answer{status: http.StatusOK} })
 	if !e.caller.Serve(e.ctx, call) {
 		_ = s.conn.Close() // hangs up
 		return net.ErrClosed

@@ -103,12 +103,13 @@ type Call struct {
 	provider *Provider
 	// parts has the messages of a batch, or else the call itself.
 	parts []*outbound.Call
-	// ask gets the answer of the user's mock, or else the provider's own.
-	ask    func() *answer
+	// ask gets the answer of the user's mock, or else the provider's own. isNew says that the call
+	// may create something.
+	ask    func(isNew bool) *answer
 	answer *answer
 }
 
-func (p *Provider) newCall(described *outbound.Call, ask func() *answer) *Call {
+func (p *Provider) newCall(described *outbound.Call, ask func(bool) *answer) *Call {
 	parts := described.Parts()
 	for _, part := range parts {
 		p.routes.setKey(part)
@@ -128,7 +129,7 @@ func (r Result) IsRejected() bool { return r.Status >= http.StatusBadRequest }
 
 // Answer answers the call without recording it.
 func (c *Call) Answer() Result {
-	c.answer = c.ask()
+	c.answer = c.ask(false)
 	return Result{Status: c.answer.status}
 }
 
@@ -136,7 +137,8 @@ func (c *Call) Answer() Result {
 // Otherwise a repeat gets the first answer, since a mock may draw a new ID each time.
 func (c *Call) Perform() Result {
 	p := c.provider
-	result := c.Answer()
+	c.answer = c.ask(true)
+	result := Result{Status: c.answer.status}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	isRejected := result.IsRejected()

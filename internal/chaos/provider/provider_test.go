@@ -198,7 +198,7 @@ func TestAMockAnswersAndAnAllowedHostIsNotRecorded(t *testing.T) {
 			t.Errorf("%s answers %q", address, got)
 		}
 	}
-	if got := p.post(t, "https://other.example/orders/17", "echo"); got != "{}" || served.Load() != 5 {
+	if got := p.post(t, "https://other.example/orders/17", "echo"); !strings.HasPrefix(got, `{"id":"7`) || served.Load() != 5 {
 		t.Errorf("another host answers %q, after %d calls of the servers", got, served.Load())
 	}
 	p.wantEffects(t, "POST pay.example/charges", "POST MAIL_URL/send", "POST localhost/local", "POST other.example/orders/*")
@@ -218,8 +218,8 @@ func TestOnlyTheNamedPortOfThisMachineIsAMock(t *testing.T) {
 	var routes Routes
 	must(t, routes.AddMock("localhost:8080="+named.URL))
 	p := newProcess(t, &routes)
-	for address, want := range map[string]string{"http://127.0.0.1:8080": "mock", named.URL: "mock", other.URL: "{}"} {
-		if got := p.post(t, address, ""); got != want {
+	for address, want := range map[string]string{"http://127.0.0.1:8080": "mock", named.URL: "mock", other.URL: `{"id":"7`} {
+		if got := p.post(t, address, ""); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: want %q, got %q", address, want, got)
 		}
 	}

@@ -79,12 +79,6 @@ func (c *Corrections) Bookkeeping() (entries []string, ok bool) {
 	return entries, ok
 }
 
-// PlacesControls reports whether the user has named the claim or the handler's start. Only the
-// proposed ones are sure to precede every effect outside the queue.
-func (c *Corrections) PlacesControls() bool {
-	return len(c.lists[keyClaim])+len(c.lists[keyHandler]) > 0
-}
-
 func (c *Corrections) isNamed(collection string) bool {
 	return collection != "" && slices.ContainsFunc(c.named, func(pattern string) bool {
 		matched, _ := path.Match(pattern, collection) // AddCollection has checked the pattern
@@ -128,7 +122,7 @@ func (c *Corrections) check(trace history.Trace) error {
 
 // YAML returns the description as a key of a gate's file. bookkeeping has what the runs have left
 // out as the queue's record of attempts.
-func (d *Description) YAML(bookkeeping []string, hasLease bool) string {
+func (d *Description) YAML(bookkeeping []string) string {
 	lists := map[string][]string{
 		keyJobs: slices.DeleteFunc(slices.Clone(d.Collections), func(collection string) bool {
 			return slices.Contains(d.Locks, collection) || d.IsLeftOut(collection)
@@ -145,7 +139,7 @@ func (d *Description) YAML(bookkeeping []string, hasLease bool) string {
 		}
 		fmt.Fprintf(&text, "    %s: [%s]\n", key, strings.Join(quoted, ", "))
 	}
-	if hasLease {
+	if d.Takeover > 0 || d.Given.lease > 0 {
 		fmt.Fprintf(&text, "    %s: %v\n", keyLease, d.Lease)
 	}
 	return text.String()

@@ -1,13 +1,15 @@
-// Package queue describes a service's queue: its collections, the steps of a job, and its lease.
-// The description places the faults of a crash table. That of our engine is built in. Any other is
-// proposed from what idle workers poll and from runs without faults, and the user may correct it.
+// Package queue describes a service's queue: its collections, the steps of a job, its lease, and
+// what its idle workers do. The description names the rows of a crash table and places its
+// controls. Every step gets its faults whatever the description takes it for.
+//
+// That of our engine is built in. Any other is proposed from runs without faults, and the user may
+// correct it.
 package queue
 
 import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
@@ -18,63 +20,58 @@ import (
 type Description struct {
 	// Foreign says why the workers do not follow the protocol. It is empty if they do.
 	Foreign string
-	// HasLife says that runs without faults have shown the steps of a job.
+	// Idle is what the workers do without a job.
+	Idle Idle
+	// Life has the steps of a job without faults, apart from those of the protocol. HasLife says
+	// that a run has shown them, and Takes is the time from the first to the last.
+	Life    history.Trace
 	HasLife bool
+	Takes   time.Duration
 	// Lease is the time that a foreign queue takes to hand a dead worker's job to another. It is an
-	// assumption until it is measured.
-	Lease time.Duration
+	// assumption until HasLease is set. Takeover is what a run has measured, or zero.
+	Lease, Takeover time.Duration
+	HasLease        bool
 	// MaxSkip is the longest skip of the clock that lets the routine writes of idle workers come in
-	// time.
-	MaxSkip time.Duration
+	// time. NeedsSmallSkips says that a handler sleeps so often that long skips would stretch it.
+	MaxSkip         time.Duration
+	NeedsSmallSkips bool
 
-	// Collections has all of the queue. Jobs is the one that a claim writes, and Locks has those
+	// Collections has all of the queue. Jobs is the one in which a job ends, and Locks has those
 	// with a lock that is kept apart from its job.
 	Collections, Locks []string
 	Jobs               string
-	// HeldLocks has those of Locks that a worker holds right after its claim.
-	HeldLocks []string
-	// FollowUps has the collections to which both the publisher and a worker add documents.
-	FollowUps []string
-	// Archives has the collections outside the queue that get a document with the ID of a deleted
-	// job.
-	Archives []string
 
 	// Claims has the writes with which a worker takes a job. It is empty for workers that claim
 	// nothing, such as the relay of an outbox.
 	Claims []string
-	// WritesBeforeHandler says that a worker updates the queue again between its claim and its
-	// handler.
-	WritesBeforeHandler bool
-	// Starts has the first call or write of each handler, and LastEffect the last. A handler that
-	// writes only to the queue's collections shows neither.
+	// Starts has the first effect of a handler: a call, or a write outside the queue. LastEffect is
+	// the last one.
 	Starts     []string
 	LastEffect string
-	// Ends has the writes to the queue that follow the handler.
-	Ends []string
+	// Ends has the writes to the queue that follow the handler, and Finish is the last write to
+	// Jobs.
+	Ends   []string
+	Finish string
 	// Begin, Heartbeat and Failure are known only in a built-in description: the step at which a
 	// handler begins, the renewal of a lease, and the write that records an error.
 	Begin, Heartbeat, Failure string
 
-	// Attempts is the number of handlers that one event in each topic starts. It is 0 if they do
-	// not show, or if their number varies.
+	// Attempts is the number of handlers that one event in each topic starts.
 	Attempts int
-	// Takes is the longest time from a claim to the last end.
-	Takes time.Duration
 	// Posts says that the handlers post their events, and Watches that the workers wait on a change
 	// stream.
 	Posts, Watches bool
-	// Results has each field of the queue, after its collection, that is written after the claim.
-	// Final has those of the last end outside a lock, and Claimed those of the claim.
-	Results, Final, Claimed map[string]bool
+	// Claimed has the fields that the claim writes, Final those of Finish, and Results those of
+	// every step but the claim. Each field follows its collection.
+	Claimed, Final, Results map[string]bool
 
 	// Given has the user's word.
 	Given Corrections
 
-	idle       []Poll          // what idle workers send again and again
-	polls      map[string]bool // the commands that are repeated without effect
-	background map[string]bool // the writes with which idle workers change something
-	restless   []string        // the collections of those writes
-	published  map[string]bool // the collections that the publisher writes
+	idle      []Poll          // what idle workers send again and again
+	polls     map[string]bool // the commands that are repeated without effect
+	polled    []string        // the collections of those
+	published map[string]bool // the collections that the publisher writes
 }
 
 // AssumedLease stands in for a service's lease until it has shown one.
@@ -87,15 +84,22 @@ func Protocol() *Description {
 		Claims: []string{string(protocol.AttemptClaim), string(protocol.OrderClaim)},
 		Ends:   []string{string(protocol.AttemptSucceed), string(protocol.DeliverySucceed)},
 		Begin:  protocol.HandlerStart, Heartbeat: string(protocol.AttemptHeartbeat), Failure: string(protocol.AttemptFail),
+		MaxSkip: MaxSkip,
 	}
 }
 
 // IsProtocol reports whether the description is the built-in one, so that the invariants apply.
 func (d *Description) IsProtocol() bool { return d.Foreign == "" }
 
-// WithLease returns a copy with a measured lease, unless the user has given one.
+// WithLease returns a copy with a measured lease, unless the user has given one. That is zero if no
+// worker has taken the job.
 func (d Description) WithLease(measured time.Duration) *Description {
-	d.Lease = cmp.Or(d.Given.lease, measured)
+	const minLease = 500 * time.Millisecond // it keeps the waits above the noise of the machine
+	d.Takeover = measured
+	if measured > 0 {
+		d.Lease = cmp.Or(d.Given.lease, max(minLease, measured).Round(100*time.Millisecond))
+	}
+	d.HasLease = true
 	return &d
 }
 
@@ -104,44 +108,19 @@ func (d *Description) Has(collection string) bool {
 	return slices.Contains(d.Collections, collection) || d.Given.isNamed(collection)
 }
 
-// HoldsJobs reports whether a collection has the jobs themselves. That is the one of the claim,
-// unless the claim takes a lock.
-func (d *Description) HoldsJobs(collection string) bool {
-	if slices.Contains(d.Locks, d.Jobs) {
-		return d.Has(collection) && d.published[collection]
-	}
-	return collection == d.Jobs
-}
+// IsPublished reports whether the publisher writes a collection.
+func (d *Description) IsPublished(collection string) bool { return d.published[collection] }
 
-// IsLeftOut reports whether a whole collection is not compared. It holds no jobs, and the user has
-// named it, or idle workers keep changing it.
+// IsLeftOut reports whether the user has named a whole collection as the queue's record of
+// attempts.
 func (d *Description) IsLeftOut(collection string) bool {
-	if !d.HasLife || collection == d.Jobs {
-		return false
-	}
-	if d.Given.isNamed(collection) && !d.published[collection] {
-		return true
-	}
-	if entries, ok := d.Given.Bookkeeping(); ok {
-		return slices.Contains(entries, collection)
-	}
-	return d.IsRestless(collection) && !d.published[collection]
+	entries, _ := d.Given.Bookkeeping()
+	return collection != d.Jobs && !d.published[collection] && (d.Given.isNamed(collection) || slices.Contains(entries, collection))
 }
 
 // LeftOut lists those collections, as far as runs without faults write them.
 func (d *Description) LeftOut() []string {
 	return slices.DeleteFunc(slices.Clone(d.Collections), func(collection string) bool { return !d.IsLeftOut(collection) })
-}
-
-// IsRestless reports whether idle workers keep changing a collection.
-func (d *Description) IsRestless(collection string) bool {
-	return slices.Contains(d.restless, collection)
-}
-
-// Recurring lists the collections that have the publisher's jobs, and that idle workers keep
-// changing too, as recurring jobs do.
-func (d *Description) Recurring() []string {
-	return slices.DeleteFunc(slices.Clone(d.restless), func(collection string) bool { return !d.published[collection] })
 }
 
 // IsClaim reports whether a step takes a job.
@@ -153,39 +132,55 @@ func (d *Description) IsPoll(name string) bool { return d.polls[name] }
 // Polls lists those commands.
 func (d *Description) Polls() []string { return slices.Sorted(maps.Keys(d.polls)) }
 
-// IsBackground reports whether idle workers change something with a write, such as a leader's
-// lease.
-func (d *Description) IsBackground(name string) bool { return d.background[name] }
-
-// IsRoutine reports whether an idle worker sends the command too.
-func (d *Description) IsRoutine(name string) bool { return d.polls[name] || d.background[name] }
-
 // OnlyWatches reports whether the workers find their work through a change stream alone.
-func (d *Description) OnlyWatches() bool {
-	return len(d.idle) > 0 && !slices.ContainsFunc(d.idle, func(p Poll) bool { return p.Name != "" && !d.background[p.Name] })
-}
+func (d *Description) OnlyWatches() bool { return d.Watches && len(d.polls) == 0 && !d.IsProtocol() }
 
-// IsOfHandler reports whether a step is a call, a write outside the queue, or what the user has
-// named as a handler's start.
-func (d *Description) IsOfHandler(step *history.Step) bool {
+// IsEffect reports whether a step is a call, a write outside the queue, or what the user has named
+// as a handler's start.
+func (d *Description) IsEffect(step *history.Step) bool {
 	isOutside := step.Writes && step.Name != history.Commit && !d.Has(step.Collection)
 	return isOutside || slices.Contains(d.Given.lists[keyHandler], step.Name)
 }
 
-// Life tells a job's steps in a line.
-func (d *Description) Life() string {
-	if len(d.Claims) == 0 {
-		return "it is not claimed, so the table has a crash around each write and call. " +
-			"If your queue has a claim, name it with --describe claim=COMMAND, or its collections with --queue"
+// Renews reports whether a step has changed what the claim has set, and is neither that claim nor a
+// part of the job's end.
+func (d *Description) Renews(step *history.Step) bool {
+	if d.IsClaim(step.Name) || slices.Contains(d.Ends, step.Name) {
+		return false
 	}
-	parts := []string{"claimed by " + strings.Join(d.Claims, " or ")}
-	if len(d.Starts) > 0 {
-		parts = append(parts, "its handler begins with "+strings.Join(d.Starts, " or "))
+	return len(step.Changed) == 1 && slices.ContainsFunc(step.Changed[0].Fields, func(field string) bool {
+		return d.Claimed[step.Changed[0].Source+"."+field]
+	})
+}
+
+// AttemptCounter tells the start of a handler from a call or a write that a handler repeats: each
+// start needs a claim of its own. Any other write to the queue may be a takeover, so it counts as a
+// claim if the process has none.
+type AttemptCounter struct {
+	claims  map[string]int // by process
+	Started int
+}
+
+// Observe takes a step that is about to run, or a write that has run, and reports whether it starts
+// a handler.
+func (c *AttemptCounter) Observe(d *Description, process string, step *history.Step) (starts bool) {
+	if c.claims == nil {
+		c.claims = map[string]int{}
 	}
-	if len(d.Ends) > 0 {
-		parts = append(parts, "ended by "+strings.Join(d.Ends, ", then "))
+	switch {
+	case slices.Contains(d.Starts, step.Name):
+		starts = c.claims[process] > 0 || len(d.Claims) == 0
+	case !step.Changes || !d.Has(step.Collection):
+	case d.IsClaim(step.Name):
+		c.claims[process]++
+	default:
+		c.claims[process] = max(1, c.claims[process])
 	}
-	return strings.Join(parts, "; ")
+	if starts {
+		c.claims[process]--
+		c.Started++
+	}
+	return starts
 }
 
 func withOnce(names []string, more ...string) []string {

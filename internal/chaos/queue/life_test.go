@@ -47,12 +47,12 @@ func TestADescriptionIsProposedAndCanBeCorrected(t *testing.T) {
 		want        string // the locks, the claim, the handler and the end
 	}{
 		{plain, nil, "[] [update jobs take] [insert ledger] [update jobs done]"},
-		{"insert ledger, update jobs done", nil, "[] [] [] []"},
+		{"insert ledger, update jobs done", nil, "[] [] [insert ledger] [update jobs done]"},
 		{"insert locks, insert ledger, update jobs done, delete locks", nil, "[locks] [insert locks] [insert ledger] [update jobs done delete locks]"},
 		{"update locks a, insert ledger, delete jobs, update locks b", nil, "[locks] [update locks a] [insert ledger] [delete jobs update locks b]"},
 		{"update jobs take, insert ledger, insert mails, update ledger, update jobs done", nil, "[] [update jobs take] [insert ledger] [update jobs done]"},
 
-		{plain, []string{"claim="}, "[] [] [] []"},
+		{plain, []string{"claim="}, "[] [] [insert ledger] [update jobs done]"},
 		{"update jobs take, update jobs pay, update jobs done", []string{"handler=update jobs pay"}, "[] [update jobs take] [update jobs pay] [update jobs done]"},
 		{"update leases, insert ledger, update jobs done", []string{"locks=leases"}, "[leases] [update leases] [insert ledger] [update jobs done]"},
 		{plain + ", update jobs log", []string{"end=update jobs log"}, "[] [update jobs take] [insert ledger] [update jobs log]"},
@@ -81,7 +81,7 @@ func TestAMisspeltCorrectionIsRefusedWithWhatTheWorkersDo(t *testing.T) {
 func TestAPrintedDescriptionDescribesTheSameQueue(t *testing.T) {
 	const steps = "insert locks, update jobs (a,b), insert ledger, update jobs done, delete locks"
 	proposed, _ := describe(t, steps)
-	printed := proposed.WithLease(5*time.Minute).YAML([]string{"jobs.attempt"}, true)
+	printed := proposed.WithLease(5 * time.Minute).YAML([]string{"jobs.attempt"})
 	var file struct {
 		Describe struct {
 			Lease string
@@ -98,7 +98,7 @@ func TestAPrintedDescriptionDescribesTheSameQueue(t *testing.T) {
 		}
 	}
 	given, err := describe(t, steps, corrections...)
-	if again := given.YAML(nil, true); again != printed || err != nil {
+	if again := given.WithLease(0).YAML(nil); again != printed || err != nil {
 		t.Errorf("want\n%s\ngot %v\n%s", printed, err, again)
 	}
 }
@@ -123,35 +123,5 @@ func TestAWorkerHasStoppedPollingIfOneOfItsPollsIsOverdue(t *testing.T) {
 	send(sweep)
 	if !traffic.HasStoppedPolling(d, now) {
 		t.Error("a worker that only sweeps still polls")
-	}
-}
-
-func TestALockThatIsHeldAtTheClaimIsToldFromItsJob(t *testing.T) {
-	for steps, want := range map[string]string{
-		"insert locks, insert ledger, update jobs done, delete locks":                   "[locks]",
-		"insert locks, update jobs take, insert ledger, update jobs done, delete locks": "[locks]",
-		"update jobs take, insert ledger, insert holds, insert mails, delete holds":     "[]",
-	} {
-		d, err := describe(t, steps)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := fmt.Sprint(d.HeldLocks); got != want || !d.HoldsJobs("jobs") || d.HoldsJobs("locks") {
-			t.Errorf("%s: want the held locks %s apart from the jobs, got %+v", steps, want, d)
-		}
-	}
-}
-
-func TestAnArchiveGetsTheIDOfADeletedJob(t *testing.T) {
-	for end, want := range map[string]string{"delete jobs": "[archive]", "update jobs done": "[]"} {
-		run := runOf("update jobs take, insert ledger, insert archive, " + end)
-		for i, id := range []string{"job", "job", "line", "job", "job"} {
-			run.Trace[i].ID = id
-		}
-		routine := Routine{{Name: "find jobs", Collection: "jobs"}: {count: 5, last: time.Second}}
-		d, err := routine.Describe("it polls jobs", Corrections{}).WithLife([]*history.Run{run}, nil)
-		if got := fmt.Sprint(d.Archives); got != want || err != nil {
-			t.Errorf("%s: want %s, got %s, %v", end, want, got, err)
-		}
 	}
 }

@@ -3,6 +3,7 @@ package queue
 // The first thing that is known of a foreign queue is what its idle workers poll and change.
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -76,11 +77,13 @@ func (t *Traffic) has(matches func(Poll, repetition) bool) bool {
 	return false
 }
 
-// IsPolling reports whether the process has repeated a poll of the queue, or any command while
-// those are unknown.
+// IsPolling reports whether the process has repeated a poll of the queue, or keeps sending any
+// other command, as a worker does that waits to become the leader. One that has taken a job
+// may send no second poll for a long time.
 func (t *Traffic) IsPolling(d *Description) bool {
 	return t.has(func(command Poll, seen repetition) bool {
-		return seen.count > 1 && (d.idle == nil || slices.Contains(d.idle, command))
+		hasJob := seen.changes > 0 && d.Life.CountOf(command.Name) > 0
+		return hasJob || seen.count > minPolls || (seen.count > 1 && (d.idle == nil || slices.Contains(d.idle, command)))
 	})
 }
 
@@ -95,7 +98,7 @@ func (t *Traffic) IsStarting(d *Description, now time.Duration) bool {
 // HasStoppedPolling reports whether one of the process's polls is long overdue.
 func (t *Traffic) HasStoppedPolling(d *Description, now time.Duration) bool {
 	return t.has(func(command Poll, seen repetition) bool {
-		return slices.Contains(d.idle, command) && seen.count > 1 && now-seen.last > max(d.Lease, 3*seen.interval())
+		return d.polls[command.Name] && seen.count > 1 && now-seen.last > max(d.Lease, 3*seen.interval())
 	})
 }
 
@@ -113,7 +116,7 @@ const (
 // sessions.
 const (
 	MinSkip = 25 * time.Millisecond
-	MaxSkip = 4 * time.Minute
+	MaxSkip = 8 * time.Minute
 )
 
 // Routine has the polls of idle workers, and the writes that keep changing something.
@@ -159,23 +162,23 @@ func (r Routine) Collections() (names []string) {
 // Describe returns the first description of a foreign queue, which has no life yet. The routine
 // must not be empty.
 func (r Routine) Describe(whyForeign string, given Corrections) *Description {
-	d := &Description{
-		Foreign: whyForeign, Given: given, Collections: r.Collections(), MaxSkip: MaxSkip,
-		polls: map[string]bool{}, background: map[string]bool{},
-	}
+	d := &Description{Foreign: whyForeign, Given: given, MaxSkip: MaxSkip, polls: map[string]bool{}}
 	interval := 2 * time.Minute
 	for command, seen := range r {
 		d.idle = append(d.idle, command)
 		interval = min(interval, seen.interval())
-		if command.Name != "" {
+		if seen.count-seen.changes >= minPolls {
+			d.Collections = withOnce(d.Collections, command.Collection)
 			d.polls[command.Name] = true
 		}
 		if seen.changes > 1 {
-			d.background[command.Name] = true
 			d.MaxSkip = min(d.MaxSkip, max(MinSkip, (seen.last-seen.first)/time.Duration(seen.changes)/2))
-			d.restless = withOnce(d.restless, command.Collection)
 		}
 	}
-	slices.Sort(d.restless)
-	return d.WithLease(max(AssumedLease, interval))
+	d.Watches = d.polls[""]
+	delete(d.polls, "")
+	slices.Sort(d.Collections)
+	d.polled = d.Collections
+	d.Lease = cmp.Or(given.lease, max(AssumedLease, interval))
+	return d
 }

@@ -3,7 +3,6 @@ package rig
 // Lists and restores the documents that the programs have written.
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -44,13 +43,15 @@ func (d *Database) Collections(ctx context.Context) ([]string, error) {
 	return all, nil
 }
 
-// Documents has those of one collection, by their encoded _id.
-type Documents map[string]bson.Raw
-
-// List returns nil for a collection with more than state.MaxRecords documents.
-func (d *Database) List(ctx context.Context, collection string) (Documents, error) {
-	var all []bson.Raw
-	cursor, err := d.collection(collection).Find(ctx, bson.D{}, options.Find().SetLimit(state.MaxRecords+1))
+// List returns the document with an ID, or all for a nil ID. It returns nil if there are more than
+// state.MaxRecords.
+func (d *Database) List(ctx context.Context, collection string, id any) ([]bson.Raw, error) {
+	filter := bson.D{}
+	if id != nil {
+		filter = bson.D{{Key: "_id", Value: id}}
+	}
+	all := []bson.Raw{}
+	cursor, err := d.collection(collection).Find(ctx, filter, options.Find().SetLimit(state.MaxRecords+1))
 	if err == nil {
 		err = cursor.All(ctx, &all)
 	}
@@ -60,30 +61,18 @@ func (d *Database) List(ctx context.Context, collection string) (Documents, erro
 	if len(all) > state.MaxRecords {
 		return nil, nil
 	}
-	listed := Documents{}
-	for _, each := range all {
-		id := each.Lookup("_id")
-		listed[id.Type.String()+string(id.Value)] = each
-	}
-	return listed, nil
+	return all, nil
 }
 
-// Restore brings a collection back to a listing. It touches only the documents that differ.
-func (d *Database) Restore(ctx context.Context, collection string, before Documents) error {
-	now, err := d.List(ctx, collection)
-	if err != nil {
-		return err
-	}
+// Restore deletes some documents of a collection, and stores others in place of those with their
+// IDs.
+func (d *Database) Restore(ctx context.Context, collection string, deleted, stored []bson.Raw) error {
 	var writes []mongo.WriteModel
-	for id, each := range now {
-		if before[id] == nil {
-			writes = append(writes, mongo.NewDeleteOneModel().SetFilter(byID(each)))
-		}
+	for _, each := range deleted {
+		writes = append(writes, mongo.NewDeleteOneModel().SetFilter(byID(each)))
 	}
-	for id, each := range before {
-		if !bytes.Equal(now[id], each) {
-			writes = append(writes, mongo.NewReplaceOneModel().SetFilter(byID(each)).SetReplacement(each).SetUpsert(true))
-		}
+	for _, each := range stored {
+		writes = append(writes, mongo.NewReplaceOneModel().SetFilter(byID(each)).SetReplacement(each).SetUpsert(true))
 	}
 	if len(writes) == 0 {
 		return nil

@@ -28,7 +28,8 @@ type Program struct {
 
 	rig    *Rig
 	launch func(*Process) *exec.Cmd
-	stderr tail // of all its processes
+	stderr tail        // of all its processes
+	isUp   atomic.Bool // see Rig.MarkUp
 
 	mu               sync.Mutex // guards the fields below, and the state of its processes
 	partitionedUntil time.Duration
@@ -137,7 +138,7 @@ func (g *Program) supervise() error {
 			return fmt.Errorf("%w: %v%s", ErrPublisher, exitErr, p.whyUnconnected()+g.Stderr())
 		}
 		failures++
-		if p.HasSentCommand() && (r.isUp.Load() || p.Observer.IsReady()) {
+		if p.HasSentCommand() && (g.isUp.Load() || p.Observer.IsReady()) {
 			failures = 0
 		}
 		if failures == maxStartFailures {
@@ -205,6 +206,9 @@ func (p *Process) ID() int { return p.tree.ID }
 
 // IsDead reports whether the process has exited, or is being killed.
 func (p *Process) IsDead() bool { return p.dead.Load() }
+
+// Done is closed once the process has exited.
+func (p *Process) Done() <-chan struct{} { return p.exited }
 
 // HasSentCommand reports whether the process has sent a command other than hello.
 func (p *Process) HasSentCommand() bool { return p.sentCommand.Load() }

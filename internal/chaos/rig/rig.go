@@ -161,11 +161,13 @@ func (r *Rig) Attach(driver Driver) {
 	r.Go(r.watchStalls)
 }
 
-// MarkUp says that the workers have started successfully. From then on, a process that has sent a
-// command may exit any number of times.
-func (r *Rig) MarkUp() {
-	r.isUp.Store(true)
-	if r.Provider != nil { // the built-in worker is never busy for long
+// MarkUp says that some programs have started successfully. From then on, a process of theirs that
+// has sent a command may exit any number of times.
+func (r *Rig) MarkUp(programs ...*Program) {
+	for _, g := range programs {
+		g.isUp.Store(true)
+	}
+	if r.Provider != nil && !r.isUp.Swap(true) { // the built-in worker is never busy for long
 		r.Go(r.watchStarvation)
 	}
 }

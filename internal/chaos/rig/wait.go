@@ -16,7 +16,7 @@ const (
 	// SettleTime is how long workers may take to recover, apart from their leases.
 	SettleTime = time.Minute
 	// skipInterval is how often a wait tries to skip.
-	skipInterval = 500 * time.Microsecond
+	skipInterval = time.Millisecond
 	// startGrace is the real time in which a new process may wait for what the clock cannot see.
 	startGrace = 3 * time.Second
 )

@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +21,9 @@ const (
 	HeartbeatStall       = "heartbeat-stall"
 	DroppedNotification  = "dropped-notification"
 
+	NoFault          = "no fault"
 	SigtermInHandler = "sigterm-in-handler"
+	SigtermWhileSlow = "sigterm-in-slow-handler"
 	CrashEveryTime   = "crash-every-time"
 	HandlerError     = "handler-error"
 	ErrorEveryTime   = "error-every-time"
@@ -44,46 +47,145 @@ func CheckScenario(name string) error {
 // UnseenHandler says why no experiment can reach a handler.
 const UnseenHandler = "no handler shows itself by a call, or by a write outside the queue; let it post to " + history.HandlerVariable
 
-const noClaim = "the workers claim no job"
-
-// Of returns the rows for a number of workers of a queue. A fault is tied to a step if the
-// description names one. Otherwise it is an experiment, which finds its place during the run.
-func Of(q *queue.Description, workers int) []Trial {
-	// The invariants judge the claims of every run, and cover a handler that only fails.
-	needsRaces := !q.IsProtocol()
-	all := []Trial{
-		crashBeforeHandler(q),
-		crashDuringHandler(q, needsRaces),
-		crashAfterSideEffect(q),
-		crashAfterSuccess(q),
-		crashAfterError(q),
-		heartbeatStall(q, workers),
-		droppedNotification(q),
-		{Name: SigtermInHandler, Experiment: Experiment{AtStart: TerminatesHolder}},
-		{Name: CrashEveryTime, Experiment: Experiment{AtStart: KillsHolder, EveryTime: true}},
+// Plan returns the trials that every table has: its rows, and then the other faults at the steps of
+// a job.
+func Plan(q *queue.Description, workers int) []Trial {
+	var all, others []Trial
+	if q.IsProtocol() {
+		all, others = protocolRows(q), atSteps(q, false)
+	} else {
+		all, others = foreignRows(q, workers)
 	}
-	if needsRaces {
-		all = append(all,
-			Trial{Name: HandlerError, Experiment: Experiment{AtStart: FailsStep, Races: true}},
-			Trial{Name: ErrorEveryTime, Experiment: Experiment{AtStart: FailsStep, EveryTime: true}},
-		)
+	for i := range all {
+		all[i].IsRow = true
 	}
-	all = append(all, databaseError(q))
-	for i, row := range all {
-		switch {
-		case row.Experiment.AtStart == 0:
-		case len(q.Claims) == 0:
-			all[i].Absent = noClaim
-		case len(q.Starts) == 0:
-			all[i].Unfit = UnseenHandler
-		}
-	}
-	return all
+	return append(all, others...)
 }
 
-// Named returns the row with a name, which must exist.
+// Named returns the trial with a name, which must exist.
 func Named(all []Trial, name string) Trial {
 	return all[slices.IndexFunc(all, func(row Trial) bool { return row.Name == name })]
+}
+
+// protocolRows are the scenarios of the simulation, at the protocol's steps. Its invariants judge
+// the races for a claim in every run.
+func protocolRows(q *queue.Description) []Trial {
+	during := Trial{Name: CrashDuringHandler, Faults: crashAt(faults.After, q.Begin)}
+	if !q.Posts && len(q.Starts) > 0 { // only a handler that posts reaches that step
+		during = atStart(q, CrashDuringHandler, Experiment{Kind: faults.Crash, Position: faults.Before})
+	}
+	stall := faults.Fault{ // every heartbeat stalls, since a worker may time one out and send another
+		Kind: faults.Stall, Process: faults.AnyProcess, Point: q.Heartbeat, Position: faults.Before, Occurrence: 1, Count: faults.All,
+	}
+	return []Trial{
+		{Name: CrashBeforeHandler, Faults: crashAt(faults.After, q.Claims...)},
+		during,
+		{Name: CrashAfterSideEffect, Faults: crashAt(faults.Before, q.Ends[0])},
+		{Name: CrashAfterSuccess, Faults: crashAt(faults.After, q.Ends[0])},
+		{Name: CrashAfterError, Script: Script{Fails: true}, Faults: crashAt(faults.After, q.Failure)},
+		{Name: HeartbeatStall, Script: Script{UntilLost: true}, Faults: []faults.Fault{stall}},
+		droppedNotification(),
+		atStart(q, SigtermInHandler, Experiment{Kind: history.Restart, Position: faults.After}),
+		atStart(q, SigtermWhileSlow, Experiment{Kind: history.Restart, Position: faults.After, IsSlow: true}),
+		atStart(q, CrashEveryTime, Experiment{Kind: faults.Crash, Position: faults.Before, EveryTime: true}),
+		{Name: DatabaseError, Experiment: Experiment{RefusesPolls: true}, Probes: true},
+	}
+}
+
+// atStart returns a row with a fault at the handler's first effect.
+func atStart(q *queue.Description, name string, e Experiment) Trial {
+	if len(q.Starts) == 0 {
+		return Trial{Name: name, Unfit: UnseenHandler}
+	}
+	e.At = q.Starts[0]
+	return Trial{Name: name, Experiment: e}
+}
+
+// foreignRows gives some of the faults at the steps the names of rows, and returns the others too.
+func foreignRows(q *queue.Description, workers int) (all, others []Trial) {
+	others = atSteps(q, workers > 1)
+	name := func(row, column, step, whyAbsent string) Trial {
+		i := slices.IndexFunc(others, func(t Trial) bool { return t.Column == column && t.Step == step })
+		if i < 0 {
+			return Trial{Name: row, Absent: whyAbsent}
+		}
+		named := others[i]
+		others = slices.Delete(others, i, i+1)
+		named.Alias = named.Name
+		named.Name = row
+		named.Probes = slices.Contains([]string{CrashBeforeHandler, HeartbeatStall, HandlerError}, row)
+		return named
+	}
+	const noClaim, noEffect = "the workers claim no job", "the handler has no effect that shows"
+	claim, start, secondEnd := first(q.Claims), first(q.Starts), ""
+	if len(q.Ends) > 1 {
+		secondEnd = q.Ends[0]
+	}
+	race := Trial{Name: NoFault, Experiment: Experiment{Races: true}}
+	whyNoStall := "no step precedes the job's end"
+	if workers < 2 {
+		whyNoStall = "only one worker runs"
+		race.Absent = whyNoStall
+	}
+	// Without an effect, the handler runs before the write that ends its job.
+	inHandler := func(row string, e Experiment) Trial {
+		if e.At == "" {
+			return Trial{Name: row, Absent: noEffect}
+		}
+		e.Position = cmp.Or(e.Position, faults.Before)
+		return Trial{Name: row, Experiment: e}
+	}
+	slow := Experiment{Kind: history.Restart, Position: faults.After, At: cmp.Or(claim, start), IsSlow: true}
+	all = []Trial{
+		race,
+		name(CrashBeforeHandler, CrashColumn, claim, noClaim),
+		inHandler(CrashDuringHandler, Experiment{Kind: faults.Crash, At: cmp.Or(start, q.Finish), Races: true}),
+		name(CrashAfterSideEffect, CrashColumn, q.LastEffect, noEffect),
+		name(CrashAfterSuccess, CrashColumn, secondEnd, "one write records the success and ends the job"),
+		inHandler(CrashAfterError, Experiment{Kind: faults.Refuse, At: start, CrashesAfterError: true, Races: true}),
+		name(HeartbeatStall, FreezeColumn, stepBefore(q, q.Finish), whyNoStall),
+		droppedNotification(),
+		name(SigtermInHandler, SigtermColumn, cmp.Or(start, claim), noEffect),
+		inHandler(SigtermWhileSlow, slow),
+		inHandler(CrashEveryTime, Experiment{Kind: faults.Crash, At: cmp.Or(start, q.Finish), EveryTime: true}),
+		name(HandlerError, ErrorColumn, start, noEffect),
+		inHandler(ErrorEveryTime, Experiment{Kind: faults.Refuse, At: start, EveryTime: true}),
+		{Name: DatabaseError, Experiment: Experiment{RefusesPolls: true}, Probes: true},
+	}
+	for i := range all {
+		switch row := &all[i]; {
+		case row.Name == DroppedNotification && !q.Watches:
+			row.Absent = NoStream
+		case row.Name == DroppedNotification && q.OnlyWatches() && claim == "":
+			row.Absent = "the change stream is the workers' queue, and MongoDB drops nothing from it"
+		case row.Name == DatabaseError && q.OnlyWatches():
+			row.Absent = "idle workers only wait on a change stream"
+		}
+	}
+	return all, others
+}
+
+// NoStream says why no notification can be dropped.
+const NoStream = "the workers open no change stream"
+
+func first(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return names[0]
+}
+
+// stepBefore returns the last new step of a job before one with a name, or "".
+func stepBefore(q *queue.Description, name string) (before string) {
+	for i, step := range q.Life {
+		if step.Name == name {
+			break
+		}
+		if q.Life[:i].CountOf(step.Name) == 0 {
+			before = step.Name
+		}
+	}
+	return before
 }
 
 // crashAt returns a crash at each of some points.
@@ -96,78 +198,8 @@ func crashAt(position faults.Position, points ...string) (all []faults.Fault) {
 	return all
 }
 
-func crashBeforeHandler(q *queue.Description) Trial {
-	if len(q.Claims) == 0 {
-		return Trial{Name: CrashBeforeHandler, Absent: noClaim}
-	}
-	return Trial{Name: CrashBeforeHandler, Faults: crashAt(faults.After, q.Claims...)}
-}
-
-func crashDuringHandler(q *queue.Description, races bool) Trial {
-	if q.Begin != "" && (q.Posts || len(q.Starts) == 0) { // only a handler that posts reaches that step
-		return Trial{Name: CrashDuringHandler, Faults: crashAt(faults.After, q.Begin)}
-	}
-	return Trial{Name: CrashDuringHandler, Experiment: Experiment{AtStart: KillsHolder, Races: races}}
-}
-
-func crashAfterSideEffect(q *queue.Description) Trial {
-	switch {
-	case len(q.Ends) > 0:
-		return Trial{Name: CrashAfterSideEffect, Faults: crashAt(faults.Before, q.Ends[0])}
-	case len(q.Claims) == 0 && q.LastEffect == "":
-		return Trial{Name: CrashAfterSideEffect, Absent: noClaim}
-	}
-	return Trial{Name: CrashAfterSideEffect, Faults: crashAt(faults.After, q.LastEffect)}
-}
-
-func crashAfterSuccess(q *queue.Description) Trial {
-	switch len(q.Ends) {
-	case 0:
-		return Trial{Name: CrashAfterSuccess, Absent: "no write ends a job after its handler"}
-	case 1:
-		return Trial{Name: CrashAfterSuccess, Absent: "one write records the success and ends the job"}
-	}
-	return Trial{Name: CrashAfterSuccess, Faults: crashAt(faults.After, q.Ends[0])}
-}
-
-func crashAfterError(q *queue.Description) Trial {
-	if q.Failure != "" {
-		return Trial{Name: CrashAfterError, Script: Script{Fails: true}, Faults: crashAt(faults.After, q.Failure)}
-	}
-	return Trial{Name: CrashAfterError, Experiment: Experiment{AtStart: FailsStep, CrashesAfterError: true, Races: true}}
-}
-
-func heartbeatStall(q *queue.Description, workers int) Trial {
-	if q.Heartbeat != "" { // every one stalls, since a worker may time one out and send another
-		return Trial{Name: HeartbeatStall, Script: Script{UntilLost: true}, Faults: []faults.Fault{{
-			Kind: faults.Stall, Process: faults.AnyProcess, Point: q.Heartbeat, Position: faults.Before, Occurrence: 1, Count: faults.All,
-		}}}
-	}
-	row := Trial{Name: HeartbeatStall, Experiment: Experiment{AtStart: OutlivesLease}}
-	if workers < 2 {
-		row.Unfit = "it needs a second worker"
-	}
-	return row
-}
-
-func droppedNotification(q *queue.Description) Trial {
-	row := Trial{Name: DroppedNotification, Faults: []faults.Fault{
+func droppedNotification() Trial {
+	return Trial{Name: DroppedNotification, Faults: []faults.Fault{
 		{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All},
 	}}
-	switch {
-	case q.IsProtocol():
-	case !q.Watches:
-		row.Absent = "the workers open no change stream"
-	case q.OnlyWatches() && len(q.Claims) == 0:
-		row.Absent = "the change stream is the workers' queue, and MongoDB drops nothing from it"
-	}
-	return row
-}
-
-func databaseError(q *queue.Description) Trial {
-	row := Trial{Name: DatabaseError, Experiment: Experiment{RefusesPolls: true}}
-	if q.OnlyWatches() && len(q.Polls()) == 0 {
-		row.Absent = "idle workers only wait on a change stream"
-	}
-	return row
 }

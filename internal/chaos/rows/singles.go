@@ -1,18 +1,15 @@
 package rows
 
-// Single faults, as in the simulation: a run without a fault shows which steps a service takes, and
-// then each fault is injected once at each of them.
+// The further faults of --single-faults, as in the simulation: a run without a fault shows which
+// commands a service sends, also its reads and polls, and each fault is injected once at each.
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
-	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
 // singleFault is a kind of fault at one position. Its span is in halves of a lease.
@@ -67,23 +64,13 @@ func Scenes(q *queue.Description, workers, concurrency int) []Trial {
 	// By pigeonhole, some worker is offered more events than it may run at once.
 	backlog := workers * (max(1, concurrency) + 1)
 	scenes := []Trial{{Name: oneEvent}, {Name: "a backlog", Events: backlog, Script: Script{Hold: BacklogHold}}}
-	if !q.Posts && len(q.Starts) == 0 { // no handler follows a script
+	if len(q.Starts) == 0 { // no handler follows a script
 		return scenes
 	}
 	return append(scenes,
 		Trial{Name: "a failing handler", Script: Script{Fails: true}},
 		Trial{Name: "a slow handler", Script: Script{Leases: 2}},
 	)
-}
-
-// CommonVisits returns the injection points that all runs have reached. A new worker sends some
-// commands that no later trial would see again.
-func CommonVisits(runs []*history.Run) []history.Visit {
-	return slices.DeleteFunc(slices.Clone(runs[0].Visits), func(v history.Visit) bool {
-		return slices.ContainsFunc(runs, func(run *history.Run) bool {
-			return !slices.ContainsFunc(run.Visits, func(other history.Visit) bool { return other.Point == v.Point })
-		})
-	})
 }
 
 // SingleFaults returns the trials for the scenes, given the run of each. A command gets its faults
@@ -103,33 +90,14 @@ func SingleFaults(q *queue.Description, scenes []Trial, runs []*history.Run) (tr
 				}
 				planned[fault] = true
 				trial := scene
-				trial.Name = fmt.Sprintf("%s %s %s, with %s", fault.Kind, fault.Position, fault.Point, scene.Name)
+				trial.Name = nameOf(fault.Kind, fault.Position, fault.Point, scene.Name)
+				trial.Step = fault.Point
 				trial.Faults = []faults.Fault{fault}
 				trial.Patience = singlePatience
-				trial.SparesVictim = fault.Kind == faults.Crash // the rows show that a new process takes work
+				trial.IsOptional = true
+				trial.Probes = fault.Kind != faults.Crash && !q.IsProtocol() // the rows show that a new process takes work
 				trials = append(trials, trial)
 			}
-		}
-	}
-	return trials
-}
-
-// IsUsual reports whether each table of a foreign queue has a single fault. Those are the crashes,
-// the conflict of a call with its own key, and a freeze after the claim: the row with a stall holds
-// a handler that has begun, whose transaction then expires and cannot do harm.
-func IsUsual(q *queue.Description, trial Trial) bool {
-	fault, _ := trial.Fault()
-	isOfKey := fault.Kind == faults.Conflict && state.HostOf(fault.Point) != ""
-	return fault.Kind == faults.Crash || isOfKey || (fault.Kind == faults.Freeze && q.IsClaim(fault.Point))
-}
-
-// CrashesInBatch returns a crash after each write and call of a run, with several events. A worker
-// that takes them together may end one that it has not handled.
-func CrashesInBatch(plain *history.Run) (trials []Trial) {
-	for _, v := range plain.Visits {
-		if atChange(v) && v.IsCommand {
-			name := fmt.Sprintf("crash after %s, with three events", v.Point)
-			trials = append(trials, Trial{Name: name, Events: 3, Faults: crashAt(faults.After, v.Point)})
 		}
 	}
 	return trials
@@ -144,10 +112,14 @@ const FailingBacklog = 100
 // Hazards returns the trials without an injection point, for a number of topics, which is zero if
 // it is unknown. Each is a condition of production that has broken real queues.
 func Hazards(topics int) []Trial {
-	return []Trial{
+	all := []Trial{
 		{Name: "a publisher whose clock is behind", Skews: true},
 		{Name: "a backlog after an outage", Events: max(1, largeBacklog/max(1, topics)), Outage: true, Script: Script{Hold: BacklogHold / 5}},
 		{Name: "history that expires", Expires: true},
 		{Name: "a failing topic", Events: FailingBacklog, Outage: true, Script: Script{FailsTopic: true}},
 	}
+	for i := range all {
+		all[i].IsOptional = true
+	}
+	return all
 }

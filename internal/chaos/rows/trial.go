@@ -1,8 +1,10 @@
-// Package rows plans the trials of a crash table, as plain data: its rows, the single faults and
-// the hazards. A queue's description places them, and package bench runs them.
+// Package rows plans the trials of a crash table, as plain data: each fault at each step of a job,
+// the rows, and the further single faults and hazards. Package bench runs them.
 package rows
 
 import (
+	"cmp"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -11,7 +13,12 @@ import (
 
 // Trial is one fault for a service, with the load and the handler that lead to it.
 type Trial struct {
-	Name string
+	// Name is unique in a table. A row that is also a fault at a step has that name as its Alias.
+	Name, Alias string
+	IsRow       bool
+	// Step is the command or the call that gets the fault. Column names that fault in a few words,
+	// if every step gets it.
+	Step, Column string
 	// Events is the number of events in each topic. Zero means one.
 	Events int
 	// Faults are alternatives: only the first that is reached is injected.
@@ -20,58 +27,58 @@ type Trial struct {
 	Script     Script
 	// Patience is how long the load is repeated while none of Faults has been injected.
 	Patience time.Duration
+	// IsOptional says that the workers need not reach the fault, since they send some commands only
+	// now and then.
+	IsOptional bool
 
 	// Outage has the workers down while the events are published. Skews sets the publisher's clock
 	// back. Expires lets the queue's history expire afterwards, and restarts the workers.
 	Outage, Skews, Expires bool
-	// Lingers is how long the workers idle after their job.
-	Lingers time.Duration
+	// IsAlone needs only one worker of each command, so that no race can spoil a reference.
+	IsAlone bool
+	// EndsAtRetry ends the trial once a job has been attempted twice.
+	EndsAtRetry bool
+	// Probes offers a further job to the worker that has had the fault.
+	Probes bool
 
-	// IsComplete, if set, reports whether the data has all that a run without faults leaves. Only a
-	// foreign queue needs it.
+	// IsComplete, if set, reports whether the data has all that a run without faults leaves.
 	IsComplete func(history.Data) bool
-	// OnTakeover, if set, makes the trial wait until another worker has the job, and gets the time
-	// since the fault.
-	OnTakeover func(time.Duration)
-	// Patient makes a job that fails every time wait as long as any other for its next attempt.
-	Patient bool
-	// SparesVictim offers no further job to the worker that has had the fault, unless it has
-	// stopped polling.
-	SparesVictim bool
 
 	// Absent says why the queue has no window for the fault, and Unfit why the trial cannot reach
 	// it. Such a trial does not run.
 	Absent, Unfit string
 }
 
-// Experiment is a fault that is tied to the life of a job, and not to the name of a command. It
-// holds, fails or kills a handler at its first call or write, which works in any queue. The zero
-// value does nothing.
+// Experiment is a fault at a step of a job. Unlike those of Trial.Faults it never hits the
+// background, and lasts until the other workers have reacted. The zero value does nothing.
 type Experiment struct {
-	// AtStart is what happens to the first handler, or with EveryTime to MaxAttempts of each job.
-	AtStart   HandlerFault
+	// Kind is a crash, a restart, a freeze, a refusal, a lost reply or a conflict. A refusal and a
+	// lost reply also hit the retries within one attempt. A freeze lasts until another worker is
+	// about to take one of the steps in Later.
+	Kind     faults.Kind
+	Position faults.Position
+	At       string
+	Later    []string
+	// Skips is the number of such steps that come before the one that gets the fault.
+	Skips int
+	// AtNextWrite puts a freeze off until the worker has sent its next write, which then arrives
+	// late. The worker has then made all its checks.
+	AtNextWrite bool
+	// EveryTime injects the fault into MaxAttempts attempts of each job.
 	EveryTime bool
 	// CrashesAfterError kills the worker once it has recorded its handler's error.
 	CrashesAfterError bool
-	// Races delays each worker's first write to the queue after the fault. Workers that read a job
-	// before they claim it then all see it as free.
+	// IsSlow holds the handler for several leases, and puts the restart off until the worker has
+	// renewed its lease, if it does.
+	IsSlow bool
+	// Races delays each worker's first write after the fault, or without one from the start.
+	// Workers that read a job before they claim it then all see it as free.
 	Races bool
 	// RefusesPolls fails each kind of poll of one idle worker once.
 	RefusesPolls bool
-	// OnlyFor names a worker. The others' writes to the queue are held until it has taken a job.
+	// OnlyFor names a worker. The others' writes are held until it has taken a job.
 	OnlyFor string
 }
-
-// HandlerFault is what an experiment does at a handler's first step.
-type HandlerFault int
-
-// The faults of a handler.
-const (
-	KillsHolder      HandlerFault = iota + 1 // before the step has its effect
-	FailsStep                                // without an effect
-	TerminatesHolder                         // with SIGTERM, after the effect
-	OutlivesLease                            // after the effect, until another worker has the job
-)
 
 // MaxAttempts is how often a job kills its worker, or fails, before it may succeed.
 const MaxAttempts = 6
@@ -95,12 +102,28 @@ const BacklogHold = 150 * time.Millisecond
 // RestartAfter is how long a crashed worker of a service stays down.
 const RestartAfter = 300 * time.Millisecond
 
-// Fault returns the fault of a single fault's trial. ok is false for a trial without any.
-func (t *Trial) Fault() (fault faults.Fault, ok bool) {
-	if len(t.Faults) == 0 {
-		return fault, false
+// Fault returns the kind and the position of the trial's fault, as far as it has one.
+func (t *Trial) Fault() (faults.Kind, faults.Position) {
+	if len(t.Faults) > 0 {
+		return t.Faults[0].Kind, t.Faults[0].Position
 	}
-	return t.Faults[0], true
+	return t.Experiment.Kind, t.Experiment.Position
+}
+
+// Jobs returns the number of events in each topic.
+func (t *Trial) Jobs() int { return max(1, t.Events) }
+
+// Window names the row of a table that shows the trial.
+func (t *Trial) Window() string {
+	if t.IsRow {
+		return t.Name
+	}
+	return cmp.Or(t.Step, t.Name)
+}
+
+// Begins reports whether one of the trial's names has a prefix.
+func (t *Trial) Begins(prefix string) bool {
+	return strings.HasPrefix(t.Name, prefix) || strings.HasPrefix(t.Alias, prefix)
 }
 
 // Drops reports whether the trial's fault drops notifications.
@@ -110,26 +133,8 @@ func (t *Trial) Drops() bool { return len(t.Faults) > 0 && t.Faults[0].Kind == f
 // topic need not, since its events may use up their retries.
 func (t *Trial) IsComparable() bool { return !t.Script.FailsTopic }
 
-// NoFault is the name of a sample.
-const NoFault = "no fault"
-
-// Sample returns a trial without faults. With restart it has new processes, so that a process ID in
-// the data does not look like a constant.
-func Sample(events int, restart bool) Trial {
-	return Trial{Name: NoFault, Events: events, Outage: restart}
-}
-
 // Offer returns a trial whose job only one worker can take. It must wait for all that the job does,
 // or a late call would count in the next trial.
 func Offer(worker string, isComplete func(history.Data) bool) Trial {
 	return Trial{Experiment: Experiment{OnlyFor: worker}, IsComplete: isComplete}
-}
-
-// StoppedAttempt is a control run, in which a worker dies at its handler's first effect.
-var StoppedAttempt = Trial{Name: "a stopped attempt", SparesVictim: true, Experiment: Experiment{AtStart: KillsHolder}}
-
-// FurtherControls are runs in which the handler works only once, although it fails or is slow.
-var FurtherControls = []Trial{
-	{Name: "a failed attempt", SparesVictim: true, Experiment: Experiment{AtStart: FailsStep}},
-	{Name: "a slow attempt", Script: Script{Leases: 2}},
 }

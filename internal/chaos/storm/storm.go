@@ -70,10 +70,11 @@ type director struct {
 
 var protocolQueue = queue.Protocol()
 
-func (*director) Queue() *queue.Description                           { return protocolQueue }
-func (*director) Jobs() int                                           { return 0 }
-func (*director) Record(*player.Process, history.Step)                {}
-func (*director) Compares(*player.Process, *provider.Call, bool) bool { return false }
+func (*director) Queue() *queue.Description                                          { return protocolQueue }
+func (*director) Jobs() int                                                          { return 0 }
+func (*director) Record(*player.Process, history.Step)                               {}
+func (*director) Compares(*player.Process, *history.Step, *provider.Call, bool) bool { return false }
+func (*director) Send(_ *player.Process, _ *history.Step, send func())               { send() }
 
 func (*director) Around(_ context.Context, _ *player.Op, perform func() player.Outcome) player.Outcome {
 	return perform()

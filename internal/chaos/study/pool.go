@@ -34,8 +34,8 @@ func (c *Options) benches() int {
 	return min(benchesPerCore*runtime.GOMAXPROCS(0), maxBenches)
 }
 
-// ErrUnsettled ends a table whose only database has pending work, which would disturb a trial.
-var ErrUnsettled = fmt.Errorf("%w: the service has not recovered", rig.ErrInconclusive)
+// errUnsettled ends a table whose only database has pending work, which would disturb a trial.
+var errUnsettled = fmt.Errorf("%w: the service has not recovered", rig.ErrInconclusive)
 
 // pool opens benches as they are needed. After its first error it runs no more trials.
 type pool struct {
@@ -51,8 +51,6 @@ type pool struct {
 
 	// isSingleUse gives each trial a new bench, for workers that an earlier trial would mislead.
 	isSingleUse atomic.Bool
-
-	warming sync.WaitGroup // see widen
 
 	// See adapt.
 	adapts bool
@@ -84,8 +82,8 @@ func (c *Options) openPool(ctx context.Context, profile *bench.Profile) (*pool, 
 	return p, nil
 }
 
-// widen lets a foreign queue's rows begin together, on three benches for each core, and starts
-// those that are missing. Its rows wait for whole leases, and a stall spoils few of them.
+// widen lets a foreign queue's trials begin together, on three benches for each core. They wait for
+// whole leases, and a stall spoils few of them.
 func (p *pool) widen() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,49 +91,6 @@ func (p *pool) widen() {
 		p.size++
 		<-p.running
 	}
-	for range p.size - max(samples, len(p.idle)) {
-		p.warming.Go(func() {
-			p.running <- struct{}{}
-			defer func() { <-p.running }()
-			p.opening <- struct{}{}
-			b, err := p.open()
-			if err != nil {
-				p.stop(err)
-				return
-			}
-			p.release(b)
-		})
-	}
-}
-
-// try runs a trial on a free bench.
-func (p *pool) try(trial rows.Trial) (*player.Round, error) { return p.tryOn(p.take, trial) }
-
-// tryAfresh runs a trial on a bench that has had only some others, unless there is only one
-// database.
-func (p *pool) tryAfresh(trial rows.Trial, earlier ...rows.Trial) (*player.Round, error) {
-	return p.tryOn(func() (*bench.Bench, error) {
-		b, err := p.takeNew()
-		for i := 0; err == nil && i < len(earlier); i++ {
-			if _, err = b.Try(earlier[i]); err != nil {
-				p.retire(b)
-			}
-		}
-		return b, err
-	}, trial)
-}
-
-func (p *pool) takeNew() (*bench.Bench, error) {
-	if p.options.Database != "" {
-		return p.take()
-	}
-	select {
-	case used := <-p.idle: // the new one takes its place
-		p.retire(used)
-	default:
-	}
-	p.opening <- struct{}{}
-	return p.open()
 }
 
 // stopReusing retires the benches that have had a trial, now and from now on.
@@ -153,7 +108,8 @@ func (p *pool) stopReusing() {
 	}
 }
 
-func (p *pool) tryOn(take func() (*bench.Bench, error), trial rows.Trial) (*player.Round, error) {
+// try runs a trial on a free bench.
+func (p *pool) try(trial rows.Trial) (*player.Round, error) {
 	p.running <- struct{}{}
 	shrinks := false
 	defer func() {
@@ -164,10 +120,10 @@ func (p *pool) tryOn(take func() (*bench.Bench, error), trial rows.Trial) (*play
 	if p.ctx.Err() != nil {
 		return nil, context.Cause(p.ctx)
 	}
-	b, round, err := p.runOn(take, trial)
+	b, round, err := p.run(trial)
 	// On an overloaded machine a publisher can time out. What it has published is unknown.
-	for try := 1; errors.Is(err, rig.ErrPublisher) && p.options.Database == "" && try < Tries; try++ {
-		b, round, err = p.runOn(take, trial)
+	for try := 1; errors.Is(err, rig.ErrPublisher) && p.options.Database == "" && try < tries; try++ {
+		b, round, err = p.run(trial)
 	}
 	if err != nil {
 		p.stop(err)
@@ -176,7 +132,7 @@ func (p *pool) tryOn(take func() (*bench.Bench, error), trial rows.Trial) (*play
 	shrinks = p.adapt(round)
 	switch {
 	case p.options.Database != "" && !round.Settled:
-		p.stop(ErrUnsettled)
+		p.stop(errUnsettled)
 		p.retire(b)
 	case shrinks || (p.options.Database == "" && (p.isSingleUse.Load() || mayHavePendingWork(trial, round))):
 		p.retire(b)
@@ -186,9 +142,9 @@ func (p *pool) tryOn(take func() (*bench.Bench, error), trial rows.Trial) (*play
 	return round, nil
 }
 
-// runOn retires the bench after an error.
-func (p *pool) runOn(take func() (*bench.Bench, error), trial rows.Trial) (*bench.Bench, *player.Round, error) {
-	b, err := take()
+// run retires the bench after an error.
+func (p *pool) run(trial rows.Trial) (*bench.Bench, *player.Round, error) {
+	b, err := p.take()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -228,13 +184,10 @@ func (p *pool) adapt(round *player.Round) (shrinks bool) {
 }
 
 func mayHavePendingWork(trial rows.Trial, round *player.Round) bool {
-	if round.Idled > 0 { // one of its workers is of no use
+	if round.Idled > 0 || !round.Settled { // one of its workers is of no use, or still at work
 		return true
 	}
-	if !round.Foreign {
-		return !round.Settled
-	}
-	return !round.Settled || !trial.IsComparable() || (trial.IsComplete != nil && !trial.IsComplete(round.Data))
+	return round.Foreign && (!trial.IsComparable() || (trial.IsComplete != nil && !trial.IsComplete(round.Data)))
 }
 
 func (p *pool) take() (*bench.Bench, error) {
@@ -274,7 +227,6 @@ func (p *pool) retire(b *bench.Bench) {
 
 // close needs all trials to have ended.
 func (p *pool) close() {
-	p.warming.Wait()
 	var closing sync.WaitGroup
 	for len(p.idle) > 0 {
 		b := <-p.idle
