@@ -291,7 +291,7 @@ func TestTheAuditRepeatsNoEventWhoseDeliveryHasExpired(t *testing.T) {
 
 // auditCosts counts the commands of a fleet that handles a steady load, and the documents and index
 // keys that those of its audits return or match.
-func auditCosts(t *testing.T, replicas, events int, retention time.Duration) (sum stepCost) {
+func auditCosts(t *testing.T, replicas, events int, retention time.Duration) (sum totals) {
 	w, err := sim.New(sim.Config{Limit: 9 * time.Minute})
 	if err != nil {
 		t.Fatal(err)

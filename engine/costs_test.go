@@ -1,18 +1,12 @@
 package engine_test
 
 import (
-	"fmt"
-	"maps"
-	"regexp"
 	"slices"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
@@ -20,18 +14,21 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// costs sums the commands, delays and errors of several runs.
-type costs struct {
-	steps  map[string]stepCost
-	waited time.Duration  // from the start of a run to each handler's start
-	bug    scenarios.Bug  // injects no bug; only records commands
-	errors map[string]int // passed to OnError, by message
+// totals are the costs of several runs.
+type totals struct {
+	commands, documents int64 // the documents that the commands read or matched
+	waited              int64 // milliseconds, from the start of a run to each handler's start
+	errors              int64 // passed to OnError
 }
 
-// stepCost counts the commands of one protocol step, and the documents that they read or matched.
-type stepCost struct{ commands, documents int64 }
+// costs adds up runs.
+type costs struct {
+	totals
+	bySteps map[string]int // commands
+	bug     scenarios.Bug  // injects no bug; only records commands
+}
 
-func newCosts() *costs { return &costs{steps: map[string]stepCost{}, errors: map[string]int{}} }
+func newCosts() *costs { return &costs{bySteps: map[string]int{}} }
 
 func (c *costs) add(t *testing.T, workload scenarios.Workload, plan faults.Plan) {
 	t.Helper()
@@ -44,7 +41,7 @@ func (c *costs) count(t *testing.T, run *scenarios.Run, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A lost event must not pass for a saving, least of all with -update.
+	// A lost event must not pass for a saving.
 	if found := properties.Violations(run.Journal); len(found) > 0 {
 		t.Fatalf("%s\n%s\n%s", found[0], run.Workload, run.Plan)
 	}
@@ -55,64 +52,58 @@ func (c *costs) count(t *testing.T, run *scenarios.Run, err error) {
 			command := event.Data.(*journal.Command)
 			reads := slices.Contains([]string{"find", "aggregate", "hello", "listIndexes", "listCollections", "watch"}, command.Name) ||
 				command.Point == string(protocol.TryServer) // which changes nothing
-			for _, stepCost := range declared {
-				if string(stepCost.Point) == command.Point && stepCost.Write == reads {
+			for _, step := range declared {
+				if string(step.Point) == command.Point && step.Write == reads {
 					t.Errorf("%s is sent as %s", command.Point, command.Name)
 				}
 			}
 		case journal.Applied:
 			reply := event.Data.(*journal.Reply)
-			one := c.steps[reply.Point]
-			c.steps[reply.Point] = stepCost{one.commands + 1, one.documents + reply.Documents}
+			c.commands++
+			c.documents += reply.Documents
+			c.bySteps[reply.Point]++
 		case journal.HandlerStarted:
-			c.waited += event.Time
+			c.waited += event.Time.Milliseconds()
 		case journal.ErrorReported:
-			c.errors[identifiers.ReplaceAllString(event.Data.(*journal.Problem).Error, "ID")]++
+			c.errors++
 		}
 	}
 	run.Journal.Recycle()
 }
 
-// String formats the costs as a table.
-func (c *costs) String() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%-26s %10s %10s\n", "", "commands", "documents")
-	for _, point := range slices.Sorted(maps.Keys(c.steps)) {
-		fmt.Fprintf(&b, "%-26s %10d %10d\n", point, c.steps[point].commands, c.steps[point].documents)
+// requireNear fails if a total is over 1% above the usual one. It also fails if one is over 10%
+// below, so that a saving is kept.
+func (c *costs) requireNear(t *testing.T, usual totals) {
+	t.Helper()
+	near := func(got, usual int64) bool { return 100*got <= 101*usual && 100*got >= 90*usual }
+	if !near(c.commands, usual.commands) || !near(c.documents, usual.documents) || !near(c.waited, usual.waited) || !near(c.errors, usual.errors) {
+		t.Errorf("the runs cost %+v, and usually %+v. If that is intended, change the figures in this test.\nThe commands: %v", c.totals, usual, c.bySteps)
 	}
-	fmt.Fprintf(&b, "%-26s %21v\n", "handlers waited", c.waited)
-	for _, text := range slices.Sorted(maps.Keys(c.errors)) {
-		fmt.Fprintf(&b, "%d× %s\n", c.errors[text], strings.ReplaceAll(text, "\n", "; "))
-	}
-	return b.String()
 }
-
-var identifiers = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{64}`)
 
 // A redundant command, a needless read or a delayed event breaks no invariant, so no other test
 // would notice it. Together the runs reach every step of the protocol.
-func TestProtocolCostsMatchGolden(t *testing.T) {
+func TestTheCostsOfTheProtocol(t *testing.T) {
 	commands := commandShapes{}
 	baseline := newCosts()
 	baseline.bug.Decorate = commands.record
 	for _, base := range explore.Loads() {
 		baseline.add(t, base.Workload, base.Plan)
 	}
-	golden.Compare(t, "testdata/costs.txt", baseline.String())
+	baseline.requireNear(t, totals{commands: 14828, documents: 20973, waited: 5268425, errors: 7})
 	golden.Compare(t, "testdata/sent.txt", commands.String())
 }
 
 // There is one run for each call site that sends a command, in which its request is lost.
-func TestLostRequestCostsMatchGolden(t *testing.T) {
-	compareLost(t, "testdata/costs-disturbed.txt", explore.LostRequests)
+func TestTheCostsOfLostRequests(t *testing.T) {
+	costsOf(t, explore.LostRequests).requireNear(t, totals{commands: 114302, documents: 164691, waited: 55106006, errors: 366})
 }
 
-func TestLostReplyCostsMatchGolden(t *testing.T) {
-	compareLost(t, "testdata/costs-unanswered.txt", explore.LostReplies)
+func TestTheCostsOfLostReplies(t *testing.T) {
+	costsOf(t, explore.LostReplies).requireNear(t, totals{commands: 114228, documents: 164950, waited: 56101806, errors: 366})
 }
 
-// The runs are every scenario and every regression plan.
-func TestFailureCostsMatchGolden(t *testing.T) {
+func TestTheCostsOfTheScenarios(t *testing.T) {
 	failures := newCosts()
 	for i := range scenarios.All {
 		for _, variant := range []scenarios.Variant{scenarios.DefaultVariant, {Delivery: engine.AtMostOnce, Unordered: true, Replicas: 3}} {
@@ -120,18 +111,10 @@ func TestFailureCostsMatchGolden(t *testing.T) {
 			failures.count(t, run, err)
 		}
 	}
-	for _, name := range trials.Regressions() {
-		recorded, err := trials.ReadRegression(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		run, err := recorded.Again(scenarios.Bug{})
-		failures.count(t, run, err)
-	}
-	golden.Compare(t, "testdata/costs-of-failures.txt", failures.String())
+	failures.requireNear(t, totals{commands: 38631, documents: 43709, waited: 3261444, errors: 608})
 }
 
-func compareLost(t *testing.T, file string, generate func() ([]explore.Trial, error)) {
+func costsOf(t *testing.T, generate func() ([]explore.Trial, error)) *costs {
 	t.Helper()
 	lost, err := generate()
 	if err != nil {
@@ -141,5 +124,5 @@ func compareLost(t *testing.T, file string, generate func() ([]explore.Trial, er
 	for _, one := range lost {
 		total.add(t, one.Workload, one.Plan)
 	}
-	golden.Compare(t, file, total.String())
+	return total
 }

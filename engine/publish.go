@@ -26,7 +26,8 @@ type PublishOptions struct {
 	// Options.EventRetention), publishing again stores nothing and returns the same ID. If the data
 	// differs, it also returns a [*KeyReusedError]. Only the data is compared, whatever the order
 	// of its maps, so leave out of it what changes with each try, such as the current time. The
-	// same holds in a transaction. Key is unrelated to OrderingKey.
+	// same holds in a transaction. A group that keeps its history longer than events does not
+	// handle the key again while it has that history. Key is unrelated to OrderingKey.
 	// Default: none.
 	Key string
 	// Delay makes handlers start no earlier than this long after the event is stored, by the

@@ -274,6 +274,29 @@ func TestEnginesDoNotRepeatEachOthersDeletions(t *testing.T) {
 	}
 }
 
+// With equal retentions, as by default, the history ends a little after the event. In between, a
+// new event with that key would be stored and never handled.
+func TestAKeyIsFreeOnlyOnceItsDeliveryIsGone(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		options := retaining("billing")
+		options.HistoryRetention = options.EventRetention
+		eng, seen := s.engine(options), s.calls()
+		s.subscribe(eng, unset, seen.handlerThat(declineForGood))
+		message := engine.Message[string]{Data: "a", Key: "order-1"}
+		ids := s.publishAll(eng, message)
+		s.wait(50 * time.Second)
+		s.done(s.operator().Dismiss(s.ctx, operate.Ref{EventID: ids[0]}, onCall))
+		for range 600 {
+			if s.wait(time.Second); s.count("events", nil) == 0 {
+				break
+			}
+		}
+		s.publishAll(eng, message)
+		s.wait(10 * time.Second)
+		s.want("calls", seen.list(), "a1 a1")
+	})
+}
+
 func TestARepublishedKeyRunsOnlyInAGroupWithoutItsDelivery(t *testing.T) {
 	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 		eng, seen := s.engine(retaining("billing")), s.calls()

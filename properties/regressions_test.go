@@ -3,7 +3,10 @@ package properties_test
 import (
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/regressions"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/searchtest"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -33,4 +36,14 @@ func TestRunsThatOnceFoundABugHold(t *testing.T) {
 			}
 		})
 	}
+}
+
+// These runs have exposed a planted bug, so they fail if a similar one becomes real.
+func TestRunsThatKillMutantsHold(t *testing.T) {
+	t.Parallel()
+	kills, err := trials.Kept(regressions.Kills)
+	if err != nil || len(kills) == 0 {
+		t.Fatal(len(kills), err)
+	}
+	searchtest.Require(t, explore.Once(explore.TrialsOf(append(trials.OfMutants(), kills...)...)...))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	coreworld "github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/sim"
@@ -42,6 +43,7 @@ type member struct {
 	process  *sim.Process
 	instance *coreworld.Instance
 	engine   *engine.Engine
+	store    store.Store // of the engine, in a fleet
 	// publisher is nil for a replica, and subscribe for a publisher.
 	publisher *progress
 	subscribe func(context.Context) ([]*engine.Subscription, error)

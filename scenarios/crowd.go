@@ -76,12 +76,19 @@ func (w Workload) Size() (events int) {
 	for _, topic := range w.Topics {
 		events += max(1, topic.Events)*max(1, w.Publishers) + topic.Crowd.Size()
 	}
+	for _, p := range w.Fleet {
+		for _, step := range p.Steps {
+			for _, m := range step.Messages {
+				events += max(1, m.Times)
+			}
+		}
+	}
 	return events
 }
 
 // maxSteps is the world's MaxSteps. A hundredth of it may pass at one instant, and events whose
 // handlers take no time need some thirty steps each.
-func (w Workload) maxSteps() int { return max(2_000_000, 6000*w.Size()) }
+func (w Workload) maxSteps() int { return max(2_000_000, 6000*w.Size()*max(1, len(w.Fleet))) }
 
 // publishCrowds is the main function of the process "crowd". next is the index of the next topic,
 // and survives a crash.

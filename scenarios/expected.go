@@ -28,11 +28,14 @@ func (r replica) withChecks(load TopicLoad, do task) task {
 	if load.isOrdered() {
 		limit = 1
 	}
+	if r.Workers == 0 {
+		workers += min(max(1, len(r.Topics))-1, spareWorkers)
+	}
 	return func(ctx context.Context, event engine.Event[Order], perform effect) error {
 		if event.Topic != load.Name {
 			return fmt.Errorf("%s: an event of topic %s, and not of %s", journal.NotAsPublished, event.Topic, load.Name)
 		}
-		if key := event.Headers[protocol.OrderingKeyHeader]; event.OrderingKey != key {
+		if key := event.Headers[protocol.OrderingKeyHeader]; event.OrderingKey != key && event.Data.Generation != ofJob {
 			return fmt.Errorf("%s: ordering key %q, and not %q", journal.NotAsPublished, event.OrderingKey, key)
 		}
 		if number, known := r.numbers[event.ID]; known && number != event.Data.Number {
@@ -60,7 +63,11 @@ func (r replica) remarkTimeout(timeout time.Duration) {
 	}
 }
 
-const defaultWorkers = 4 // of engine.Options
+// The default of engine.Options.Workers, and how many spare ones further topics can add to it.
+const (
+	defaultWorkers = 4
+	spareWorkers   = 4
+)
 
 // audit compares History and Backlog with the stored documents. Documents that change during the
 // call are ignored.

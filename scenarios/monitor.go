@@ -19,7 +19,7 @@ func (r replica) monitor(ctx context.Context, m *member) error {
 	}
 	for m.process.Sleep(ctx, r.HealthEvery) == nil {
 		isMember := m.subscriptions != nil
-		remark(protocol.AsksHealth, groupNames[r.group])
+		remark(protocol.AsksHealth, m.engine.Options().ConsumerGroup)
 		err := m.engine.Health(ctx)
 		if errors.Is(err, engine.ErrClosed) {
 			break

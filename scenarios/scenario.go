@@ -259,7 +259,7 @@ func (w Workload) World(plan faults.Plan, seed uint64, bug Bug) (*sim.World, err
 	if err := w.checkSizes(); err != nil {
 		return nil, err
 	}
-	if err := w.checkCalls(); err != nil {
+	if err := cmp.Or(w.checkCalls(), w.checkFleet()); err != nil {
 		return nil, err
 	}
 	connect, err := w.Through.connector()
@@ -271,8 +271,13 @@ func (w Workload) World(plan faults.Plan, seed uint64, bug Bug) (*sim.World, err
 	if w.CloseAt > 0 {
 		limit = w.CloseAt
 	}
+	closeLimit := 2*time.Minute + w.HealthEvery
+	if len(w.Fleet) > 0 { // its handlers and its waits grow with the run
+		closeLimit += limit
+	}
 	world, err := sim.New(sim.Config{
-		Seed: seed, Plan: plan, Decorate: bug.Decorate, Limit: limit, Script: bug.Script, DecoratePostgres: bug.Postgres,
+		CloseLimit: closeLimit,
+		Seed:       seed, Plan: plan, Decorate: bug.Decorate, Limit: limit, Script: bug.Script, DecoratePostgres: bug.Postgres,
 		Done: func(w *sim.World) bool { return done(w) }, Through: connect,
 		Version: w.MongoDB, ClientTimeout: w.ClientTimeout, Arriving: bug.Arriving, MaxSteps: w.maxSteps(),
 	})

@@ -82,7 +82,7 @@ func ParseWorkload(text string) (w Workload, err error) {
 	for _, name := range []string{"expiry-queue", "expiry-batch", "repair-queue", "repair-batch", "key-page"} {
 		delete(w.Sizes, name)
 	}
-	return w, cmp.Or(w.checkLimits(), w.checkCalls())
+	return w, cmp.Or(w.checkLimits(), w.checkCalls(), w.checkFleet())
 }
 
 // explain rewords a JSON error without Go's type names.

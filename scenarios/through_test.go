@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mongodriver"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/swarm"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -113,7 +113,7 @@ func TestRandomPlansGoThroughTheDriverAndMatchTheModel(t *testing.T) {
 		for seed := range uint64(*plans) {
 			t.Run("", func(t *testing.T) {
 				t.Parallel()
-				c := sweep.Random(1, *plans).Case(int(seed))
+				c := swarm.Random(1, *plans).Case(int(seed))
 				workload, plan := c.Workload, c.Plan
 				workload.ClientTimeout = scenarios.NoDeadlines // only the model can have one
 				model, err := workload.Run(plan, seed, scenarios.Bug{})

@@ -202,6 +202,9 @@ type Workload struct {
 	// It brings its own processes, so of the other fields only CloseAt and MongoDB apply. Default:
 	// none.
 	Calls []string
+	// Fleet spells out each process, in place of the fields that describe processes, options and
+	// topics. It needs a CloseAt. Default: none.
+	Fleet []Process
 
 	bug       Bug
 	operators *operators
@@ -290,6 +293,9 @@ func (w Workload) withDefaults() Workload {
 func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	if len(w.Calls) > 0 {
 		return w.buildCalls(world)
+	}
+	if len(w.Fleet) > 0 {
+		return w.buildFleet(world)
 	}
 	w = w.withDefaults()
 	w.numbers, w.operators = map[string]int{}, &operators{}

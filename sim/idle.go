@@ -20,7 +20,7 @@ import (
 // The world is idle when no event, delivery or attempt has changed for a minute,
 // and no handler runs. An engine's next poll then waits for a quarter of the idle time, within
 // protocol.SkippedPolls. Any change ends the wait at once, and so does a date that one of
-// those documents has named, or the end of the last fault.
+// those documents has named, or the end of a fault.
 type idleness struct {
 	pollers map[*world.Task]bool
 	waiting []*world.Signal
@@ -62,12 +62,8 @@ func (w *World) idleTime() time.Duration {
 	for len(i.dates) > 0 && i.dates[0] <= now {
 		i.since, i.dates = max(i.since, i.dates[0]), i.dates[1:]
 	}
-	skip := protocol.SkippedPolls(now)
-	if end := w.core.LastFault(); end <= now {
-		i.since = max(i.since, end)
-	} else {
-		skip = min(skip, end-now)
-	}
+	skip := w.core.UntilAFaultEnds(protocol.SkippedPolls(now))
+	i.since = max(i.since, w.core.LastFault())
 	if now-i.since < idleAfter || len(w.handlers) > 0 {
 		return 0
 	}

@@ -51,7 +51,7 @@ func (o *exploreOptions) define(f flagSet) {
 	f.number(&o.Runs, "runs", 1, maxRuns, "maximum runs of random, pct and coverage")
 	f.number(&o.Depth, "depth", 1, 5, "exhaustive: crashes a run (default 2); pct: bug depth (default 3)")
 	f.seed(&o.Seed, "random seed")
-	f.duration(&o.Limits.Budget, "budget", "time limit")
+	f.duration(&o.Limits.Budget, "budget", "time limit; without --runs and --shard, the search uses all of it")
 	f.custom("shard", "I/N", "", `run part I (from 0) of N, and print it for "simrun merge"`, o.SetShard)
 	f.text(&o.Save, "save", "DIR", "folder for failing runs")
 	f.text(&o.Assertions, "assertions", "FILE", "write assertions in the Antithesis SDK's format")
@@ -60,7 +60,10 @@ func (o *exploreOptions) define(f flagSet) {
 	f.report(&o.Report)
 }
 
-func (o *exploreOptions) check(_ *cobra.Command, _ []string) error {
+func (o *exploreOptions) check(cmd *cobra.Command, _ []string) error {
+	if o.Limits.Budget > 0 && o.Shard.Of == 0 && !cmd.Flags().Changed("runs") {
+		o.Runs = maxRuns
+	}
 	return o.Check()
 }
 

@@ -135,13 +135,13 @@ func (p *pass) collect() error {
 	if err := p.protect(groups); err != nil {
 		return err
 	}
-	if err := p.deleteEvents(); err != nil {
-		return err
-	}
-	for _, s := range groups {
+	for _, s := range groups { // first, since an event with a Key waits for its history
 		if err := p.deleteHistory(s); err != nil {
 			return err
 		}
+	}
+	if err := p.deleteEvents(); err != nil {
+		return err
 	}
 	return p.warnOfTopicsWithoutGroup(reply.Documents)
 }

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"slices"
+	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -45,7 +46,7 @@ func ReviewEvents(events []Event, groups []Subscription, removed bson.Timestamp,
 		case h.alsoLater:
 			r.Stopped = true
 			return r
-		case len(h.groups) > 0, awaitsGroup:
+		case len(h.groups) > 0, awaitsGroup, h.keepsKey:
 			r.Held = append(r.Held, event)
 		default:
 			r.Finished = append(r.Finished, event)
@@ -79,6 +80,7 @@ type holds struct {
 	groups    []string
 	alsoLater bool     // one of them has not finished the topic's later events either
 	missedBy  []string // groups that have not discovered it, and let it expire
+	keepsKey  bool     // see Subscription.keepsKey
 }
 
 func holdsOf(event Event, groups []Subscription, deliveries []groupDelivery) (h holds) {
@@ -87,6 +89,7 @@ func holdsOf(event Event, groups []Subscription, deliveries []groupDelivery) (h 
 		if i := slices.IndexFunc(groups, func(s Subscription) bool { return s.Group == d.group }); i >= 0 {
 			s = groups[i]
 		}
+		h.keepsKey = h.keepsKey || s.keepsKey(d.Delivery, event)
 		if d.holdsEvent() && !s.Replica.ExpireUnfinished {
 			h.groups = append(h.groups, d.group)
 			h.alsoLater = h.alsoLater || (d.Status == Pending && (s.Paused || s.Policy.Ordered))
@@ -105,6 +108,17 @@ func holdsOf(event Event, groups []Subscription, deliveries []groupDelivery) (h 
 	}
 	return h
 }
+
+// keepsKey reports whether an event with a Key must stay until its delivery is deleted. A new event
+// with that key has the same ID, so the delivery would hide it from the group. The event does not
+// wait for history that the group keeps longer than events, or that can only go after it.
+func (s Subscription) keepsKey(d Delivery, event Event) bool {
+	kept, ends := s.HistoryRetention()
+	return IsOfKey(event.ID) && ends && kept.Milliseconds() <= s.Replica.EventRetention && s.MayForget(d, &event, Never)
+}
+
+// IsOfKey reports whether an event's ID is the UUIDv8 of a publication's Key.
+func IsOfKey(id string) bool { return len(id) == 36 && strings.HasPrefix(id, "00") && id[14] == '8' }
 
 func (d Delivery) holdsEvent() bool {
 	return d.Status == Pending || d.Failed() || slices.Contains(unfinishedInNewerPulse, d.Status)

@@ -168,6 +168,7 @@ func (w *World) HoldWhileAlive(span time.Duration, onEnd func()) {
 
 func (w *World) startFaultTimer(counter *int, span time.Duration, onEnd func()) *timer {
 	*counter++
+	w.faultEnds = append(slices.DeleteFunc(w.faultEnds, func(end time.Duration) bool { return end <= w.now }), w.now+span)
 	return w.After(span, func() {
 		*counter--
 		w.lastFaultEnd = w.now

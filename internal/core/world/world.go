@@ -120,9 +120,10 @@ type World struct {
 	activeFaults  int // pending restarts, thaws and stalls
 	ambientFaults int // active refusals and partitions
 	lastFaultEnd  time.Duration
-	lastDelayEnd  time.Duration // of faults.Latency
-	askingDone    bool          // Checks.Done is running
-	redeployed    bool          // that call has sent signals, which user code has yet to get
+	faultEnds     []time.Duration // of the faults that last, and some that have ended
+	lastDelayEnd  time.Duration   // of faults.Latency
+	askingDone    bool            // Checks.Done is running
+	redeployed    bool            // that call has sent signals, which user code has yet to get
 
 	refusals     []string                 // injection points whose calls are refused
 	rateLimits   map[string]time.Duration // by injection point: when it ends
@@ -190,6 +191,16 @@ func (w *World) LastFault() time.Duration {
 		return max(w.lastFaultEnd, w.lastDelayEnd)
 	}
 	return w.lastFaultEnd
+}
+
+// UntilAFaultEnds returns how long it is until the next fault ends, and at most limit.
+func (w *World) UntilAFaultEnds(limit time.Duration) time.Duration {
+	for _, end := range w.faultEnds {
+		if end > w.now {
+			limit = min(limit, end-w.now)
+		}
+	}
+	return limit
 }
 
 // Deviations returns the scheduling decisions of the run that were not the default: with them, the

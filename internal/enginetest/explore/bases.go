@@ -89,7 +89,7 @@ func upkeepBases() []Base {
 				JoinAt: time.Second, ExpiringPublishers: true, StayFor: 10 * time.Second,
 				Topics: []scenarios.TopicLoad{{}},
 			},
-			Plan: planOf(faults.Stall, protocol.CollectExpiring, 11*time.Second),
+			Plan: planOf(faults.Freeze, protocol.CollectExpiring, 11*time.Second),
 		},
 		{Name: "more than a page", Started: true, Workload: scenarios.Workload{
 			Workers: 1, ReconcileBatch: 1, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{
@@ -171,9 +171,9 @@ func deliveryBases() []Base {
 		{Name: "audit", Workload: scenarios.Workload{Replicas: 2, Audit: true}},
 		{Name: "audit of one that leaves", Workload: scenarios.Workload{Replicas: 2, Audit: true, RollAt: time.Second}},
 		{Name: "leftover", Workload: shortRetention,
-			Plan: oneFault(faults.Stall, faults.Before, protocol.ReconcileAttempts, 270*time.Second)},
+			Plan: oneFault(faults.Freeze, faults.Before, protocol.ReconcileAttempts, 270*time.Second)},
 		{Name: "late discoverer", Workload: load(scenarios.TopicLoad{}),
-			Plan: oneFault(faults.Stall, faults.Before, protocol.DeliveryCreate, 40*time.Second)},
+			Plan: oneFault(faults.Freeze, faults.Before, protocol.DeliveryCreate, 40*time.Second)},
 		{Name: "lost acknowledgement", Workload: load(scenarios.TopicLoad{}),
 			Plan: oneFault(faults.LoseReply, faults.Unanswered, protocol.AttemptSucceed, 0)},
 		{Name: "lost claim", Workload: load(scenarios.TopicLoad{}),
@@ -219,7 +219,7 @@ var rediscovery = faults.Plan{Faults: []faults.Fault{
 }}
 
 // shortRetention is a workload whose deliveries expire while a process that has scanned them is
-// stalled. It polls seldom, since it lasts for minutes and every poll has its crash windows.
+// frozen. It polls seldom, since it lasts for minutes and every poll has its crash windows.
 var shortRetention = scenarios.Workload{
 	Replicas: 2, HistoryRetention: 2 * time.Second, EventRetention: 2 * time.Second, StayFor: 5 * time.Minute,
 	PollInterval: 20 * time.Second, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 25 * time.Second}}},

@@ -58,11 +58,6 @@ func Loads() []Base {
 			})},
 		{Name: "leftover, unordered", Workload: leftover,
 			Plan: planWith(faults.Fault{Kind: faults.Freeze, Point: string(protocol.ReconcileAttempts), Span: 4 * time.Minute})},
-		{Name: "frozen collector", Started: true,
-			Workload: scenarios.Workload{
-				JoinAt: time.Second, ExpiringPublishers: true, StayFor: 10 * time.Second, Topics: []scenarios.TopicLoad{{}},
-			},
-			Plan: planWith(faults.Fault{Kind: faults.Freeze, Point: string(protocol.CollectExpiring), Span: 11 * time.Second})},
 	})
 }
 

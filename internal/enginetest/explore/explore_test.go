@@ -16,7 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/swarm"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -76,7 +76,7 @@ func TestCrashPairCountsMatchTheJournals(t *testing.T) {
 }
 
 func TestEveryStrategyFindsAPlantedBugAndShrinksIt(t *testing.T) {
-	priorities, guided := sweep.Random(4, 2000), sweep.Random(1, 500)
+	priorities, guided := swarm.Random(4, 2000), swarm.Random(1, 500)
 	priorities.Depth, guided.Guided = 3, true
 	for name, c := range map[string]struct {
 		strategy explore.Strategy
@@ -84,7 +84,7 @@ func TestEveryStrategyFindsAPlantedBugAndShrinksIt(t *testing.T) {
 	}{
 		"crashes":    {explore.Crashes{Bases: explore.Bases()[:1], Seed: 1, Equivalents: true}.Rounds, "reap-takes-live"},
 		"places":     {explore.Places{Bases: explore.Bases()[:1], Seed: 1}.Rounds, "reap-takes-live"},
-		"random":     {sweep.Random(1, 500).Rounds, "retry-not-unique"},
+		"random":     {swarm.Random(1, 500).Rounds, "retry-not-unique"},
 		"priorities": {priorities.Rounds, "subscription-not-unique"},
 		"coverage":   {guided.Rounds, "reap-takes-live"},
 	} {
@@ -104,7 +104,7 @@ func TestEveryStrategyFindsAPlantedBugAndShrinksIt(t *testing.T) {
 }
 
 func TestShrinkEachShrinksOneFailureOfEachInvariant(t *testing.T) {
-	search, err := explore.Search(sweep.Random(1, 2).Rounds, bug(t, "publish-stores-nothing"), explore.Limits{})
+	search, err := explore.Search(swarm.Random(1, 2).Rounds, bug(t, "publish-stores-nothing"), explore.Limits{})
 	if err != nil || len(search.Failures) == 0 {
 		t.Fatalf("found %d, %v", len(search.Failures), err)
 	}
@@ -121,7 +121,7 @@ func TestShrinkEachShrinksOneFailureOfEachInvariant(t *testing.T) {
 // A search must visit the same runs every time, on any number of cores.
 func TestASearchIsRepeatable(t *testing.T) {
 	search := func() *explore.Result {
-		guided := sweep.Random(3, 80) // more than one round
+		guided := swarm.Random(3, 80) // more than one round
 		guided.Guided = true
 		result, err := explore.Search(guided.Rounds, scenarios.Bug{}, explore.Limits{})
 		if err != nil || !result.Complete || result.Runs != 80 || len(result.Covered.Places) == 0 {

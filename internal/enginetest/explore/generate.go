@@ -1,7 +1,7 @@
 package explore
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -54,39 +54,23 @@ func DrawSwarm(s Source) (swarm Swarm) {
 	return swarm
 }
 
-// DrawPlan returns a random schedule and up to seven random faults for the workload.
-func DrawPlan(s Source, w scenarios.Workload, swarm Swarm) faults.Plan {
-	terrain := terrainOf(w)
-	if hasBacklog(w) {
-		return drawBacklogPlan(s, terrain, swarm, w.Topics[0])
-	}
-	plan := DrawPlanIn(s, terrain, swarm)
-	if slices.Contains(swarm.Kinds, faults.SlowDatabase) && s.Below(8, "only latency") == 7 {
-		plan.Faults = latencyAlone(s, terrain)
-		return plan
-	}
-	plan.Faults = append(plan.Faults, followUps(s, terrain, swarm)...)
-	plan.Faults = append(plan.Faults, crashAtFeature(s, w, terrain, swarm)...)
-	return plan
-}
-
 // DrawPlanIn returns a random schedule and up to four random faults.
 func DrawPlanIn(s Source, t Terrain, swarm Swarm) faults.Plan {
 	plan := faults.Plan{Schedule: oneOf(s, "schedule", faults.Listed, faults.Seeded, faults.Slow)}
 	for i := range between(s, 0, 4, "faults") {
-		fault := randomFault(s, t, swarm)
+		fault := t.DrawFault(s, swarm)
 		if i > 0 && coinFlip(s, "near") {
-			fault = t.near(s, plan.Faults[i-1], fault)
+			fault = t.Near(s, plan.Faults[i-1], fault)
 		}
 		plan.Faults = append(plan.Faults, fault)
 	}
 	return plan
 }
 
-// near moves a fault close to the previous one: into the same process, at the next visit to the
+// Near moves a fault close to the previous one: into the same process, at the next visit to the
 // same step or at a related step. Much code survives one fault but not two in a row, such as a
 // delayed lease renewal followed by a lost one.
-func (t Terrain) near(s Source, before, fault faults.Fault) faults.Fault {
+func (t Terrain) Near(s Source, before, fault faults.Fault) faults.Fault {
 	if before.Point == "" || fault.Point == "" || fault.Kind == faults.VisibilityGap { // it applies at few points
 		return fault
 	}
@@ -148,13 +132,20 @@ func (t Terrain) kinds(swarm Swarm) []faults.Kind {
 	return swarm.Kinds
 }
 
-func terrainOf(w scenarios.Workload) Terrain {
-	t := Terrain{Processes: processesOf(w), Lock: w.LockTimeout, Poll: w.PollInterval, Store: w.Guard}
-	t.Disputed = w.Upgrade || w.ReplaceAt > 0
-	t.Points = protocolPoints()
-	if w.OperateAt > 0 || w.RollBackFor > 0 {
-		for _, step := range protocol.OperatorSteps() {
-			t.Points = append(t.Points, string(step.Point))
+// TerrainOfWorkload returns the terrain of a workload that has a Fleet.
+func TerrainOfWorkload(w scenarios.Workload) Terrain {
+	t := Terrain{Processes: []string{faults.AnyProcess}, Points: protocolPoints(), Store: w.Guard, Lock: time.Second, Poll: time.Second}
+	for _, p := range w.Fleet {
+		t.Processes = append(t.Processes, faults.AnyProcess, faults.AnyProcess, p.Name)
+		t.Lock = max(t.Lock, cmp.Or(p.Options.LockTimeout, 30*time.Second))
+		t.Poll = max(t.Poll, cmp.Or(p.Options.PollInterval, 3*time.Second))
+		for _, s := range p.Subscriptions {
+			t.Disputed = t.Disputed || s.Options.Version > 0 || s.Options.Replaces != ""
+		}
+		if slices.ContainsFunc(p.Steps, func(s scenarios.Step) bool { return s.Group != "" }) {
+			for _, step := range protocol.OperatorSteps() {
+				t.Points = append(t.Points, string(step.Point))
+			}
 		}
 	}
 	switch w.Guard {
@@ -184,33 +175,8 @@ func TerrainOf(j *journal.Journal) Terrain {
 	return t
 }
 
-func processesOf(w scenarios.Workload) []string {
-	processes := []string{faults.AnyProcess, "publisher"}
-	if w.Publishers > 1 {
-		processes = append(processes, "publisher-2")
-	}
-	for i := range w.Replicas {
-		processes = append(processes, fmt.Sprintf("worker-%d", i+1))
-	}
-	if w.ReplaceAt > 0 {
-		processes = append(processes, "successor-1")
-	}
-	if w.ReplaceTwice {
-		processes = append(processes, "successor-3")
-	}
-	if w.RollBackFor > 0 {
-		processes = append(processes, "rollback")
-	}
-	if w.OperateAt > 0 {
-		processes = append(processes, "operator")
-	}
-	if w.Groups > 1 {
-		processes = append(processes, "shipping-worker-1")
-	}
-	return processes
-}
-
-func randomFault(s Source, t Terrain, swarm Swarm) faults.Fault {
+// DrawFault returns a fault of the swarm, within the limits of the manual.
+func (t Terrain) DrawFault(s Source, swarm Swarm) faults.Fault {
 	entry, _ := faults.Lookup(oneOf(s, "fault", t.kinds(swarm)...))
 	fault := faults.Fault{
 		Kind:       entry.Kind,
@@ -240,7 +206,7 @@ func randomFault(s Source, t Terrain, swarm Swarm) faults.Fault {
 		fault.Span = oneOf(s, "drift", -5*time.Minute, -time.Second, time.Second, 5*time.Minute)
 	}
 	if fault.Kind == faults.RouterClock { // as much skew as leases tolerate
-		fault.Span = oneOf(s, "router", -t.Lock/100, t.Lock/100)
+		fault.Span = oneOf(s, "router", time.Duration(-1), 1) * min(t.Lock/100, time.Second/2)
 	}
 	if fault.Kind == faults.ClusterTimeJump { // with a skewed publisher, still within the legacy window
 		fault.Span = oneOf(s, "jump", 3*time.Second, time.Minute, 8*time.Minute)

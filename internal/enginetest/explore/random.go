@@ -9,7 +9,7 @@ import (
 
 // Random is the strategy that draws a workload and a plan for each run, from a per-run seed.
 type Random struct {
-	// Draw is the generator of cases: sweep.Draw, except in tests.
+	// Draw is the generator of cases: that of package swarm, except in tests.
 	Draw func(Source) Case
 	Seed uint64
 	Runs int
@@ -36,7 +36,7 @@ func (r Random) cases() search.Strategy[Case] {
 	space := search.Space[Case]{
 		Seed:     r.Seed,
 		Generate: r.Draw,
-		Fault:    func(s Source, c Case) faults.Fault { return randomFault(s, terrainOf(c.Workload), Everything()) },
+		Fault:    func(s Source, c Case) faults.Fault { return TerrainOfWorkload(c.Workload).DrawFault(s, Everything()) },
 		Parts:    func(c *Case) (*faults.Plan, *uint64) { return &c.Plan, &c.Seed },
 	}
 	switch {

@@ -22,7 +22,7 @@ type Simpler interface {
 //
 // A failure of package simtest keeps its seed, its injection points and the text of its violation
 // except for numbers, so that it still shows the same bug. Its spans are shortened.
-func (f *Failure) Shrink() *Failure { return FailureOf(f.Core().Shrink()) }
+func (f *Failure) Shrink() *Failure { return FailureOf(f.reduceFleet().Core().Shrink()) }
 
 // ShrinkEach shrinks the first failure of each invariant, on all cores.
 func ShrinkEach(failures []Failure) []*Failure {
@@ -38,6 +38,9 @@ func ShrinkEach(failures []Failure) []*Failure {
 // Simpler implements Simpler: fewer calls, topics, events and processes, and simpler handlers.
 func (l Load) Simpler() iter.Seq[Subject] {
 	return func(yield func(Subject) bool) {
+		if len(l.Workload.Fleet) > 0 { // see reduceFleet
+			return
+		}
 		for script := range simplerScripts(l.Workload.Calls) {
 			w := l.Workload
 			if w.Calls = script; !yield(Load{w, l.Bug}) {

@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants/planting"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/swarm"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/testutil/long"
@@ -99,7 +99,7 @@ func search(t *testing.T, program *planting.Program, name string, runs int, sele
 	}
 	defer mutant.Close()
 	for run := range runs {
-		if !selected(sweep.Random(1, runs).Case(run)) {
+		if !selected(swarm.Random(1, runs).Case(run)) {
 			continue
 		}
 		trial := trials.Trial{Drawn: run + 1}

@@ -22,7 +22,7 @@ import (
 )
 
 // Whole is the flag -whole.
-var Whole = flag.Bool("whole", false, "run the whole search, which takes minutes, in place of the quick set")
+var Whole = flag.Bool("whole", false, "also run the searches that take minutes")
 
 // Main is the TestMain of such a package. isImplied reports whether the package's other flags imply
 // the whole search: one that changes a part of it must not leave that part skipped.

@@ -1,6 +1,6 @@
-// Package sweep generates the engine's workloads, and has the strategy of "go test ./properties".
-// A random fault seldom hits a rare path at the moment that matters, so a sweep aims its faults by
-// what earlier runs did. The random strategies draw from the same settings (random.go).
+// Package sweep is the aimed search of "go test ./properties -whole". A random fault seldom hits a
+// rare path at the moment that matters, so a sweep aims its faults by what earlier runs did. It
+// finds other bugs than package swarm, which combines more features.
 //
 // It works in rounds. The first runs small workloads, each with its own subset of the engine's
 // features (loads.go). The second calls the API at each of their steps (actions.go). Each later
@@ -10,8 +10,7 @@
 // and their faults repeat (extremes.go). Some runs get several faults close together (bursts.go).
 // Some workloads last until the engine's periodic work is due (lasting.go), some have tiny
 // pages, batches and queues (small.go), some a timer of several leases (timers.go), and some an
-// event that becomes visible late (visibility.go). A whole sweep also chooses the quick set, which
-// stands in for it by default (quick.go).
+// event that becomes visible late (visibility.go).
 package sweep
 
 import (
@@ -22,7 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// Usual is the seed of "go test ./properties".
+// Usual is the seed of "go test ./properties -whole".
 const Usual = 1
 
 // Sweep is the state of a sweep between two rounds. The same seed gives the same cases.
@@ -36,9 +35,6 @@ type Sweep struct {
 	small []*node
 	// crossed has each size once for each run that has crossed it.
 	crossed []sizes.Name
-	// loads has all of them, and reached what each run has reached, for the quick set.
-	loads   []*load
-	reached []reach
 }
 
 // A node is one run of a sweep: a load, or another node with one more fault.
@@ -72,7 +68,7 @@ func (n *node) asCase() explore.Case {
 // New returns a sweep before its first round.
 func New(seed uint64) *Sweep {
 	usual, small := loadsOf(seed), smallLoads(seed)
-	return &Sweep{tried: map[aim]*coverage{}, next: nodesOf(usual), small: nodesOf(small), loads: slices.Concat(usual, small)}
+	return &Sweep{tried: map[aim]*coverage{}, next: nodesOf(usual), small: nodesOf(small)}
 }
 
 // NewSmall returns only the last rounds of a sweep, which have small sizes.
@@ -105,16 +101,14 @@ func (s *Sweep) Cases() []explore.Case {
 func (s *Sweep) Rounds(yield func([]explore.Trial) bool) {
 	for len(s.next) > 0 {
 		round := explore.TrialsOf(s.Cases()...)
-		candidates, reached := make([][]*node, len(round)), make([]reach, len(round))
+		candidates := make([][]*node, len(round))
 		if !yield(explore.Watching(round, func(i int, o *explore.Outcome) {
 			writes := writesIn(o.Journal)
 			visits := s.next[i].visits(o.Journal, writes)
-			reached[i] = s.next[i].reach(visits, o.Journal.Steps())
 			candidates[i] = s.next[i].successors(visits, writes, o.Journal.Steps())
 		})) {
 			return
 		}
-		s.reached = append(s.reached, reached...)
 		for _, n := range s.next {
 			s.crossed = append(s.crossed, n.crossed...)
 		}

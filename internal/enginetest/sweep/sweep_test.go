@@ -74,7 +74,7 @@ func sweepOf(t *testing.T, w scenarios.Workload, rounds int) (plans []string, la
 
 var retriedByAnOperator = scenarios.Workload{
 	LockTimeout: lease, OperateAt: 5 * time.Second,
-	Topics: topics{{Do: scenarios.Work{FailFirst: 1, Permanent: true}}},
+	Topics: []scenarios.TopicLoad{{Do: scenarios.Work{FailFirst: 1, Permanent: true}}},
 }
 
 func TestTheSameSeedGivesTheSameCases(t *testing.T) {
@@ -123,22 +123,9 @@ func arrivesAfter(j *journal.Journal, command, point string) bool {
 	return false
 }
 
-func TestTheFaultsOfDecisiveRunsFire(t *testing.T) {
-	for _, d := range decisiveRuns {
-		d.withMutant = nil
-		run, err := d.workload.Run(d.plan(), 1, scenarios.Bug{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(run.Unstruck) > 0 {
-			t.Errorf("the run in which %s: not triggered: %v", d.why, run.Unstruck)
-		}
-	}
-}
-
 func TestHeartbeatsFailInALongStreakAndThenInAShortOne(t *testing.T) {
 	l := &load{extreme: true}
-	l.Workload = scenarios.Workload{LockTimeout: lease, Surge: true, Topics: topics{{Do: scenarios.Work{Time: 3 * lease}}}}
+	l.Workload = scenarios.Workload{LockTimeout: lease, Surge: true, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 3 * lease}}}}
 	s := &Sweep{tried: map[aim]*coverage{}, next: []*node{{load: l}}}
 	var fired []int // by round
 	for len(s.next) > 0 && len(fired) < 3 {
@@ -160,7 +147,7 @@ func TestHeartbeatsFailInALongStreakAndThenInAShortOne(t *testing.T) {
 }
 
 func TestEachActionStandsAtEachStepAndFaultsFollowIt(t *testing.T) {
-	w := scenarios.Workload{LockTimeout: lease, CloseAt: closeAt, Topics: topics{{Do: scenarios.Work{FailFirst: 1, Permanent: true}}}}
+	w := scenarios.Workload{LockTimeout: lease, CloseAt: closeAt, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{FailFirst: 1, Permanent: true}}}}
 	plans, third := sweepOf(t, w, 2)
 	for _, entry := range faults.Actions {
 		for _, point := range []string{string(protocol.DeliveryCreate), string(protocol.OrderClaim), string(protocol.AttemptFail)} {

@@ -20,7 +20,7 @@ var layers = [][]string{
 	{"internal/chaos"},
 	{"simtest", "mongotest"},
 	{"reports"},
-	{"internal/enginetest/explore", "internal/enginetest/sweep"},
+	{"internal/enginetest/explore", "internal/enginetest/sweep", "internal/enginetest/swarm"},
 	{"internal/enginetest/savedrun"},
 	{"properties", "internal/enginetest/mutants"},
 	{"scenarios", "internal/enginetest/calls", "internal/enginetest/regressions"},

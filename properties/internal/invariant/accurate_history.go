@@ -3,6 +3,7 @@ package invariant
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -40,7 +41,7 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 		// A call that Close interrupts returns ErrClosed. That is its result, and no failure.
 		interrupted := h.closing[event.Process] && causeClosed.begins(event.Data.(*journal.Problem).Error)
 		isAskedFor := causeUndiscovered.in(event.Data.(*journal.Problem).Error) && s.mayMissEvents(event.Process)
-		if !interrupted && !s.excused(byOption, isAskedFor) && !s.excused(byStall, s.stallMayCauseError(event.Process)) {
+		if !interrupted && !isTrueWarning(s, event) && !s.excused(byOption, isAskedFor) && !s.excused(byStall, s.stallMayCauseError(event.Process)) {
 			h.reported = append(h.reported, report{event, s.errorsSince(event.Process)})
 		}
 		if problem := event.Data.(*journal.Problem).Error; causeEnginePanic.in(problem) ||
@@ -79,6 +80,30 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 	if c := s.Delivery; c != nil && c.Before != nil && !c.Before.Terminal() && c.After.Terminal() {
 		checkDelivery(s, c.After, event.Process)
 	}
+}
+
+// holdsItsKey matches a guard's warning of a function that does not return.
+var holdsItsKey = regexp.MustCompile(`the function of \S+ has run for (\S+), and holds its key`)
+
+// isTrueWarning reports whether a guard has only described the user's handlers: one has really run
+// for that long, or another handler of the event runs or has just ended while this one waits.
+func isTrueWarning(s *State, report *journal.Event) bool {
+	text := report.Data.(*journal.Problem).Error
+	if match := holdsItsKey.FindStringSubmatch(text); match != nil {
+		span, err := time.ParseDuration(match[1])
+		return err == nil && slices.ContainsFunc(s.unendedHandlers, func(h *Handler) bool {
+			return h.Process == report.Process && s.Now-h.Started >= span-s.driftOver(span)
+		})
+	}
+	running := 0
+	if waitsForClaim.MatchString(text) {
+		for _, h := range s.Handlers {
+			if strings.Contains(text, h.EventID) && (!h.Ended || (h.Returned && h.Process != report.Process && s.Now-h.returnedAt < s.longestLease())) {
+				running++
+			}
+		}
+	}
+	return running > 1
 }
 
 // mayMissEvents reports whether the process can have to report events that have expired: its group

@@ -40,15 +40,13 @@ func (d *acknowledgedChecker) Observe(s *State, event *journal.Event) {
 	}
 	started := event.Data.(*journal.Attempt)
 	previous, known := d.succeeded[started.Group+"\x00"+started.Event]
-	if known && previous.at <= s.earliestAction(event.Process) && !s.forgotten(previous.delivery, previous.at) {
+	if known && !s.isReborn(started.Event, previous.at) && previous.at <= s.earliestAction(event.Process) && !s.forgotten(previous.delivery, previous.at) {
 		s.Violate("expected no redelivery after a recorded success; "+
 			"saw group %s handle event %s again",
 			started.Group, started.Event)
 	}
-	if subscription := s.SubscriptionOf(started.Group, started.Topic); subscription != nil {
-		for old := range s.predecessorsOf(subscription) {
-			d.checkSuccessor(s, old.Group, started.Group, started.Event)
-		}
+	for old := range s.replacedGroups(s.Handlers[len(s.Handlers)-1]) {
+		d.checkSuccessor(s, old.Group, started.Group, started.Event)
 	}
 }
 
@@ -72,10 +70,17 @@ func (d *acknowledgedChecker) wrote(s *State, c *Change[Attempt]) {
 
 func (d *acknowledgedChecker) checkSuccessor(s *State, old, successor, id string) {
 	previous := d.succeeded[old+"\x00"+id]
-	if previous.awaited && s.knownToSuccessors(previous.delivery) {
+	if previous.awaited && !s.isReborn(id, previous.at) && s.knownToSuccessors(previous.delivery) {
 		s.Violate("expected event %s, which succeeded in group %s, to stay there; saw its successor %s handle it too",
 			id, old, successor)
 	}
 }
 
 func (d *acknowledgedChecker) Finish(*State) {}
+
+// isReborn reports whether the event was stored after a time. Retention has then freed its Key, and
+// it is a new event with the same ID.
+func (s *State) isReborn(id string, since time.Duration) bool {
+	event := s.EventOf(id)
+	return event != nil && event.key != "" && event.Stored > since
+}

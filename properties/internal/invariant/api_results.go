@@ -22,6 +22,7 @@ var apiResults = Property{
 	New: func() Checker {
 		return &apiResultsChecker{
 			calls: map[int]time.Duration{}, began: map[groupTopic]time.Duration{}, deployBegan: map[string]time.Duration{},
+			ticks:       ticks{stored: map[tick]time.Duration{}},
 			returned:    map[string]bool{},
 			lastPublish: map[int]int{}, publishing: map[int]int{},
 		}
@@ -30,6 +31,7 @@ var apiResults = Property{
 
 // apiResultsChecker tracks what Publish and Subscribe have returned to each process.
 type apiResultsChecker struct {
+	ticks           ticks
 	subscribed      []subscriber
 	closing, closed []int
 	upToDate        []int // tasks that have queried a subscription since the last policy change
@@ -53,6 +55,8 @@ type subscriber struct {
 }
 
 func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
+	checkRequests(s, event)
+	a.ticks.observe(s, event)
 	if c := s.Subscription; c != nil &&
 		(c.Before == nil || c.Before.MaxRetries != c.After.MaxRetries || c.Before.RetryDelay != c.After.RetryDelay) {
 		a.upToDate = nil
@@ -112,9 +116,10 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 		case serverCode(publication.Error) == store.CodeDuplicateKey:
 			s.Violate("expected Publish in %s to succeed, as its event is stored; saw %s",
 				name, publication.Error)
-		case causeKeyReused.in(publication.Error) && publication.Event != "": // the model in package calls knows the data
+		case causeKeyReused.in(publication.Error) && publication.Event != "": // see checkPublished
 		case causeClaimLost.in(publication.Error), causeTimeout.in(publication.Error), interruptedCaller(s, event):
 			// The caller's context was cancelled: by a guard, by its timeout, or by Close.
+		case causeCanceled.in(publication.Error) && a.ticks.wasStopped(s, event.Process):
 		case publication.Error == "", publication.InTransaction, slices.Contains(a.closed, event.Process):
 		case causeClosed.in(publication.Error) && s.closedAnEngine(event.Process):
 		case causeClosed.in(publication.Error) && slices.Contains(a.closing, event.Process) && s.Running(event) == nil:
@@ -223,6 +228,7 @@ func (a *apiResultsChecker) checkSubscription(s *State, event *journal.Event, go
 // its Subscribe. A late event is restamped and may pass as new, unless it is known to come from a
 // transaction.
 func (a *apiResultsChecker) Finish(s *State) {
+	a.ticks.finish(s)
 	keyed := map[string]string{} // event IDs by key
 	for _, event := range s.Events {
 		if other, has := keyed[event.key]; has && event.key != "" {

@@ -19,6 +19,7 @@ type cause string
 
 var (
 	causeDeadline     = cause(context.DeadlineExceeded.Error())
+	causeCanceled     = cause(context.Canceled.Error())
 	causeLeaseLost    = cause(engine.ErrLeaseLost.Error())
 	causeClosed       = cause(engine.ErrClosed.Error())
 	causeTimeout      = cause(engine.ErrHandlerTimeout.Error())

@@ -43,6 +43,9 @@ type Event struct {
 	delay, notBefore time.Duration
 	waitEnded        bool   // by an operator, in some group
 	key              string // of its publication, if a workload gave it one
+	number           int64  // of a workload's order
+	isTick           bool   // of a workload's periodic job
+	hasCodec         bool   // the order has a field that a workload's codec stores
 	prefix           string // of its collections' names
 	author           Claimer
 	publishing       time.Duration // when its publisher last wrote it, or Publish returned
@@ -66,6 +69,7 @@ type Subscription struct {
 	versionBy      Claimer       // who has stored that version, unless it is zero
 	timeout        time.Duration // of its handlers: zero for the default, and negative for none
 	keepsHistory   int64         // in milliseconds, as stored; not positive if for ever or unknown
+	keepsSince     time.Duration // when that last changed
 	former         Policy        // the previous policy
 	replaced       time.Duration // when the previous policy was replaced
 	subscribedStep int           // step at which Subscribe first returned it
@@ -83,6 +87,7 @@ type Subscription struct {
 	paused         bool
 	pauseChanged   time.Duration // when it was last paused or resumed
 	gone           bool          // deleted by an operator, and not yet recreated
+	removed        bool          // that deletion was by Remove, and not by hand
 	recreated      recreation
 	audit          audit
 	successor      string        // the group that replaces this one
@@ -295,6 +300,10 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 		stored.Expires, _ = cmp.Or(document.Get(write.Document, "expiresAt"), document.Get(write.Document, "keptUntil")).(bson.DateTime)
 		headers, _ := document.Get(write.Document, "headers").(bson.D)
 		stored.key = document.Text(headers, protocol.KeyHeader)
+		data, _ := document.Get(write.Document, "data").(bson.D)
+		stored.number = integer(data, "number")
+		stored.isTick = integer(data, "generation") < 0 && len(s.asked.opening) > 0
+		stored.hasCodec = document.Has(data, "wait")
 		stored.hadTTL = document.Has(write.Document, "expiresAt")
 		stored.orderingKey = cmp.Or(document.Text(headers, protocol.OrderingKeyHeader), document.Text(write.Document, "orderingKey"))
 		stored.created = s.virtual(document.Get(write.Document, "createdAt"))
@@ -394,9 +403,13 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 	now.version = integer(write.Document, "configVersion")
 	// A replica with a lower version may have stored a longer retention beside the policy's.
 	ofPolicy, ofReplica := integer(write.Document, "historyRetentionMs"), integer(write.Document, "replicaRetentionMs")
-	now.keepsHistory = max(ofPolicy, ofReplica)
+	keeps := max(ofPolicy, ofReplica)
 	if min(ofPolicy, ofReplica) < 0 {
-		now.keepsHistory = -1
+		keeps = -1
+	}
+	if keeps != now.keepsHistory {
+		now.keepsHistory = keeps
+		now.keepsSince = event.Time
 	}
 	now.audit = s.auditOf(s.Subscription, write.Document)
 	if cursorsOf(write.Document) != now.Cursors {
@@ -520,7 +533,9 @@ func (s *State) deleted(write *journal.Write) {
 		known.Gone = true
 	}
 	for _, known := range s.Subscriptions {
-		known.gone = known.gone || known.ID == key
+		if known.ID == key {
+			known.gone, known.removed = true, write.Point == string(protocol.RemoveEnd)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package invariant
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -56,13 +57,20 @@ func (calls healthChecker) Observe(s *State, event *journal.Event) {
 func (healthChecker) Finish(*State) {}
 
 func checkHealth(s *State, process int, sub *Subscription, isNamed bool) {
-	patience := max(time.Minute, 3*s.paceOf(sub.Group).poll)
+	// Replicas may poll at different intervals, and the manual does not say which counts.
+	longest := max(time.Minute, 3*s.paceOf(sub.Group).poll)
+	shortest := longest
+	for _, e := range s.Engines {
+		if e.consumesIn(sub.Group) {
+			shortest = min(shortest, max(time.Minute, 3*cmp.Or(e.PollInterval, defaultPollInterval)))
+		}
+	}
 	var violation string
-	if blocked := (laneView{s, sub, patience + healthMargin}).blocked(); blocked != "" {
+	if blocked := (laneView{s, sub, longest + healthMargin}).blocked(); blocked != "" {
 		if !isNamed {
 			violation = fmt.Sprintf("expected Health to name topic %s, in which %s; saw it pass", sub.Topic, blocked)
 		}
-	} else if !(laneView{s, sub, patience - healthMargin}).moves() {
+	} else if !(laneView{s, sub, shortest - healthMargin}).moves() {
 		return
 	} else if isNamed {
 		violation = fmt.Sprintf("expected Health to pass topic %s, in which no lane is stuck; saw it name the topic", sub.Topic)
@@ -253,8 +261,9 @@ func (v laneView) laneMoves(lane []*Delivery, othersEnd bool) bool {
 	switch {
 	case v.blockedBy(lane) != "" || snoozesAfterFailure:
 		return false
-	case head.Terminal():
-		return true
+	case head.Terminal(): // its key may count as held since its last attempt, which an outage can precede
+		return !slices.ContainsFunc(lane, func(d *Delivery) bool { return d.Terminal() && v.isOld(v.virtual(d.EndedAt)) }) &&
+			(last == nil || !v.isOld(last.EndedAt))
 	case last == nil:
 		return othersEnd || !v.isOld(head.Created)
 	case last.Status != "pending":

@@ -33,6 +33,12 @@ func (s *State) addEvent(e *Event) {
 
 func (s *State) removeEvent(e *Event) {
 	isIt := func(other *Event) bool { return other == e }
+	// The next event with its key has the same ID, and is new to each group that has forgotten it.
+	s.deliveriesOfEvent[e.ID] = slices.DeleteFunc(s.deliveriesOfEvent[e.ID], func(d *Delivery) bool { return d.Gone })
+	s.handlersOfEvent[e.ID] = slices.DeleteFunc(s.handlersOfEvent[e.ID], func(h *Handler) bool {
+		d := s.DeliveryOf(h.DeliveryID)
+		return h.Ended && d != nil && d.Gone
+	})
 	s.Events = slices.DeleteFunc(s.Events, isIt)
 	s.eventsOfKey[e.lane()] = slices.DeleteFunc(s.eventsOfKey[e.lane()], isIt)
 }

@@ -68,6 +68,9 @@ func (n *numberingChecker) Observe(s *State, event *journal.Event) {
 	checkDueDate(s, s.Attempt, event)
 	now := s.Attempt.After
 	if before := s.Attempt.Before; before != nil {
+		if before.Status == "pending" && now.Status == "error" {
+			checkAdvice(s, now, event.Process)
+		}
 		if before.Token == "" && now.Token != "" && s.latest(s.Now) < now.Due {
 			s.Violate("expected attempt %d of delivery %s to wait for its backoff; "+
 				"saw it claimed %v early",

@@ -210,6 +210,7 @@ func checkEventWasFinished(s *State, subscription *Subscription, event *Event) {
 			state = "failed"
 		case d.Terminal() || d.Gone:
 			s.checked()
+			checkKeyCouldGo(s, subscription, event, d)
 			return
 		default:
 			state = d.Status
@@ -219,6 +220,22 @@ func checkEventWasFinished(s *State, subscription *Subscription, event *Event) {
 		!s.excused(byForeignTTL, event.hasTTL && s.mayBeUnprotected(subscription, event)) {
 		s.Violate("expected event %s to be kept until group %s has finished it; saw it deleted while it was %s",
 			event.ID, subscription.Group, state)
+	}
+}
+
+// checkKeyCouldGo judges the deletion of a finished event that has a Key. A delivery that stays
+// would hide the next event with that key, although its Publish returns nil.
+func checkKeyCouldGo(s *State, subscription *Subscription, event *Event, d *Delivery) {
+	keepsHistoryLonger := func(e *Engine) bool {
+		return e.consumesIn(d.Group) && (e.Retention == 0 || slices.ContainsFunc(s.Engines, func(other *Engine) bool {
+			return other.consumesIn(d.Group) && other.KeepsEvents < e.Retention
+		}))
+	}
+	// The collector reads the cursor first, and a fault can put any time between the two.
+	wasPassed := subscription.Cursors.passed(event.Position) && !event.marked && subscription.successor == "" &&
+		subscription.cursorMoved < s.Now && !s.faultedSince(s.event.Process, subscription.cursorMoved)
+	if event.key != "" && event.collected && !d.Gone && wasPassed && !slices.ContainsFunc(s.Engines, keepsHistoryLonger) {
+		s.Violate("expected event %s to keep its Key taken while group %s has its delivery; saw it deleted", event.ID, d.Group)
 	}
 }
 

@@ -21,7 +21,7 @@ var ordering = Property{
 	New: func() Checker {
 		return &orderingChecker{
 			last: map[publisherTopic]*Event{}, publishing: map[int]*publishCall{}, lastScan: map[int]int{}, foundAt: map[string]int{},
-			lastHeads: map[int]int{}, headAt: map[string]int{},
+			createdAt: map[string]int{}, lastHeads: map[int]int{}, headAt: map[string]int{},
 		}
 	},
 }
@@ -34,6 +34,7 @@ type orderingChecker struct {
 	publishing map[int]*publishCall // by task: its latest call
 	lastScan   map[int]int          // by process: the step at which its last scan began
 	foundAt    map[string]int       // by delivery: the step of the scan that discovered it
+	createdAt  map[string]int       // by delivery: its step
 	lastHeads  map[int]int          // by task: the step at which it last asked for the heads of keys
 	headAt     map[string]int       // by delivery: the step of the query that found it to be a head
 }
@@ -84,7 +85,7 @@ func (c *publishCall) repeats(event *Event) bool {
 func (o *orderingChecker) checkPublishOrder(s *State, event *journal.Event) {
 	publication := event.Data.(*journal.Publication)
 	this, by := s.EventOf(publication.Event), publisherTopic{event.Task, publication.Topic}
-	if o.publishing[event.Task].repeats(this) {
+	if o.publishing[event.Task].repeats(this) || (this != nil && this.author.Task != event.Task) {
 		return
 	}
 	if event.Task == 0 || this == nil || this.First.Legacy() || publication.Error != "" || publication.InTransaction ||
@@ -147,7 +148,8 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 				started.EventID, other.EventID, other.Group)
 		}
 	}
-	if this != nil {
+	// An event whose Key was used again has the place of the delivery that the group still had.
+	if this != nil && o.createdAt[started.DeliveryID] > this.step {
 		o.checkEarlierEvents(s, subscription, started, this)
 	}
 }
@@ -197,7 +199,7 @@ func (o *orderingChecker) observeScans(s *State, event *journal.Event) {
 		}
 	}
 	if c := s.Delivery; c != nil && c.Before == nil {
-		o.foundAt[c.After.ID] = o.lastScan[event.Process]
+		o.foundAt[c.After.ID], o.createdAt[c.After.ID] = o.lastScan[event.Process], event.Step
 	}
 }
 

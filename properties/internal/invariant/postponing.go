@@ -72,6 +72,10 @@ func checkDueDate(s *State, c *Change[Attempt], event *journal.Event) {
 		if now.Number == 1 && stored != nil && stored.delay > 0 && now.Due < stored.notBefore-s.setBack && now.Status == "pending" && !s.inheritsEndedWait(now, stored) {
 			s.Violate("expected delayed event %s to be due at %v; saw %v", now.EventID, stored.notBefore, now.Due)
 		}
+		// An ordering key or a takeover can only create it later, and Due is then that time.
+		if latest := max(s.latest(s.Now), storedDelayEnd(stored)) + s.setBack; now.Number == 1 && now.Due > latest && s.hasNoPredecessor(now) {
+			s.Violate("expected event %s to be due by %v; saw %v", now.EventID, latest, now.Due)
+		}
 		if old := s.inheritedWait(now); old != nil && now.Due < old.Due && s.latest(s.Now) < old.Due {
 			s.Violate("expected event %s to stay due at %v, as in group %s; saw its successor %s make it due at %v",
 				now.EventID, old.Due, old.Group, now.Group, now.Due)
@@ -88,6 +92,16 @@ func checkDueDate(s *State, c *Change[Attempt], event *journal.Event) {
 			now.Number, now.DeliveryID, c.Before.Due, pointOf(event), now.Due)
 	}
 }
+
+// storedDelayEnd is when the delay that was asked for is over at the latest. The event may be nil.
+func storedDelayEnd(event *Event) time.Duration {
+	if event == nil || event.Position.Legacy() { // a legacy event has its publisher's clock
+		return forever
+	}
+	return event.Stored + event.delay + time.Second
+}
+
+func (s *State) hasNoPredecessor(a *Attempt) bool { return s.originOf(a.Group, a.Topic) == a.Group }
 
 func (s *State) inheritsEndedWait(attempt *Attempt, event *Event) bool {
 	subscription := s.SubscriptionOf(attempt.Group, attempt.Topic)

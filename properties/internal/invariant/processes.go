@@ -153,7 +153,8 @@ func (s *State) subscribed(event *journal.Event, subscription *journal.Subscript
 		if subscription.FirstGetsAll {
 			s.joinDeploy(stored)
 		}
-	case stored.latest && stored.recreated.task == event.Task: // the subscriber saw a new group
+	case (stored.latest || stored.removed && subscription.Latest) && stored.recreated.task == event.Task:
+		stored.latest = true // the subscriber saw a new group
 		stored.subscribedStep = max(stored.subscribedStep, stored.recreated.step)
 		stored.owedFrom = stored.subscribedStep
 	}

@@ -308,7 +308,7 @@ func (b *recoveryChecker) bound(s *State, sub *Subscription, event *Event, d *De
 			bound += s.setBack
 		}
 		bound += s.scanTime(sub.Group)
-	case b.needsPoll || s.timerMayEndEarly(d) || s.actedOn[sub.Group] > 0 || s.late(event) || event.restampedAt > 0:
+	case b.needsPoll || s.asked.onlyPolls || s.timerMayEndEarly(d) || s.actedOn[sub.Group] > 0 || s.late(event) || event.restampedAt > 0:
 		bound += pollsToStart * pace.poll
 	}
 	return bound

@@ -22,7 +22,8 @@ func (t takeovers) observe(s *State, command *journal.Event) {
 	if point == string(protocol.SubscriptionFind) {
 		t[command.Task] = s.Now
 	}
-	if point != string(protocol.SubscriptionHandover) || !s.exact() {
+	// A guard's lookup of an event's lineage is the same step, but an aggregate.
+	if point != string(protocol.SubscriptionHandover) || command.Data.(*journal.Command).Name != "find" || !s.exact() {
 		return
 	}
 	var waitsFor *Subscription

@@ -93,7 +93,7 @@ func checkHistoryGoes(s *State, delivery *Delivery) {
 	kept := time.Duration(sub.keepsHistory) * time.Millisecond
 	stamped := max(event.Stored, event.restampedAt, s.stampedAt(event.Position.Sequence))
 	due := max(max(delivery.Ended, s.virtual(delivery.finishedAt()), stamped)+kept, stamped+protocol.VisibilitySeconds*time.Second,
-		sub.since, sub.recreated.at, sub.replaced, s.actedOn[delivery.Group])
+		sub.since, sub.recreated.at, sub.replaced, sub.keepsSince, s.actedOn[delivery.Group])
 	switch {
 	case event.Gone:
 		due = max(due, event.goneAt)

@@ -70,6 +70,7 @@ type State struct {
 	frozenAt      map[int]time.Duration // when a process last froze
 	origins       map[groupTopic]string // see originOf
 	service       service
+	asked         requests
 	partial       map[string]partialState // by delivery
 }
 
@@ -84,6 +85,7 @@ func newState(j *journal.Journal) *State {
 		frozenAt: map[int]time.Duration{}, origins: map[groupTopic]string{},
 		committing: map[int]bool{}, sentAt: map[int]time.Duration{},
 		service: service{periods: map[groupTopic]servicePeriod{}}, partial: map[string]partialState{},
+		asked: newRequests(),
 	}
 	s.guards = guards.NewState(j, guardedRun{s})
 	return s
@@ -204,6 +206,7 @@ func (s *State) apply(event *journal.Event) {
 		s.handler(event)
 	case journal.Remarked:
 		s.noteTimeout(event, event.Data.(*journal.Remark))
+		s.asked.note(event, event.Data.(*journal.Remark))
 		remark := *event.Data.(*journal.Remark)
 		s.noDeadlines = s.noDeadlines || remark.Text == protocol.NoDeadlinesRemark
 	case journal.StreamFailed:

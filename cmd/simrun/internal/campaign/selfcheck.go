@@ -13,7 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/swarm"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -134,7 +134,7 @@ func SelfcheckChild(args []string, bug scenarios.Bug, out io.Writer) error {
 		return err
 	}
 	w := bufio.NewWriter(out)
-	random := sweep.Random(seed, n)
+	random := swarm.Random(seed, n)
 	if args[0] == "journal" {
 		run, err := random.Case(n).Run(bug)
 		if err != nil {

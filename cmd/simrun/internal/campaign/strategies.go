@@ -8,7 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/swarm"
 )
 
 // Strategies are the values of --strategy. Each is a preset of explore.Search.
@@ -52,7 +52,7 @@ func (x *Search) crashes() preset {
 }
 
 func (x *Search) random() preset {
-	random := sweep.Random(x.Seed, x.Runs)
+	random := swarm.Random(x.Seed, x.Runs)
 	random.Shard, random.Guided = x.Shard, x.Strategy == "coverage"
 	if x.Strategy == "pct" {
 		random.Depth = cmp.Or(x.Depth, 3)

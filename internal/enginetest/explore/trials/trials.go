@@ -7,6 +7,7 @@ package trials
 
 import (
 	"fmt"
+	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +19,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/regressions"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/savedrun"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/sweep"
+	"github.com/fencepost-sim/fencepost/internal/enginetest/swarm"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -99,14 +100,8 @@ func lostRequestTrials() (all []Trial) {
 }
 
 // Regressions names the runs that once found a bug, and were kept.
-func Regressions() (names []string) {
-	files, err := regressions.Files.ReadDir(".")
-	if err != nil {
-		panic(err) // the folder is part of the program
-	}
-	for _, file := range files {
-		names = append(names, file.Name())
-	}
+func Regressions() []string {
+	names, _ := fs.Glob(regressions.Files, regressions.Bugs) // the pattern is valid
 	return names
 }
 
@@ -170,7 +165,7 @@ func (b *Bench) Run(t Trial) (*Verdict, error) {
 	case t.Saved != "":
 		return b.saved(t)
 	}
-	random := sweep.Random(1, 0).Case(t.Drawn - 1)
+	random := swarm.Random(1, 0).Case(t.Drawn - 1)
 	return runTrial(t, random.Workload, random.Plan, random.Seed)
 }
 
