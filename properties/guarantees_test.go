@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/swarm"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -18,12 +17,7 @@ import (
 // However workers race or die, there is one record of each delivery and attempt, and whatever a
 // crash leaves half done is repaired in time. That is I2, in internal/invariant/convergence.go.
 func TestConvergence(t *testing.T) {
-	aim := swarm.Aim{
-		Features: []string{"replicas"},
-		Kinds:    []faults.Kind{faults.Crash},
-		Points:   []string{"discovery.lease", "delivery.create", "attempt.create", "attempt.succeed", "attempt.fail", "delivery.succeed"},
-	}
-	check(t, aim, "I2", "a worker finished what a dead one had left", func(run *scenarios.Run) bool {
+	check(t, swarm.Convergence, "I2", "a worker finished what a dead one had left", func(run *scenarios.Run) bool {
 		return recovers(run, "first-attempt", "end-after-success", "next-attempt")
 	})
 }
@@ -31,23 +25,13 @@ func TestConvergence(t *testing.T) {
 // Once another worker has ended an expired attempt, the late result of the first is refused. That
 // is I3, in internal/invariant/fencing.go.
 func TestFencing(t *testing.T) {
-	aim := swarm.Aim{
-		Features: []string{"replicas", "long handlers", "stubborn handlers"},
-		Kinds:    []faults.Kind{faults.Freeze, faults.Freeze, faults.Partition},
-		Points:   []string{"attempt.heartbeat", "order.handoff", "attempt.succeed", "attempt.fail", "attempt.snooze", "effect.perform", "handler.end"},
-	}
-	check(t, aim, "I3", "a stale result was refused", func(run *scenarios.Run) bool { return run.Reported("fenced out") })
+	check(t, swarm.Fencing, "I3", "a stale result was refused", func(run *scenarios.Run) bool { return run.Reported("fenced out") })
 }
 
 // A failed or lost attempt is followed by one more, never by none or two, until the retries run
 // out. That is I6, in internal/invariant/next_attempt.go.
 func TestExactlyOneNextAttempt(t *testing.T) {
-	aim := swarm.Aim{
-		Features: []string{"replicas", "lasting failures", "MaxRetries"},
-		Kinds:    []faults.Kind{faults.Crash, faults.Crash, faults.Freeze},
-		Points:   []string{"effect.perform", "attempt.fail", "attempt.reap", "attempt.retry"},
-	}
-	check(t, aim, "I6", "a worker created the attempt after a dead one's", func(run *scenarios.Run) bool {
+	check(t, swarm.NextAttempt, "I6", "a worker created the attempt after a dead one's", func(run *scenarios.Run) bool {
 		return recovers(run, "next-attempt", "reap")
 	})
 }
