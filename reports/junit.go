@@ -4,7 +4,6 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 )
 
@@ -40,8 +39,7 @@ type (
 )
 
 // writeJUnit writes JUnit's XML: a suite for each result, and a test case for each of its checks.
-// An invariant that judged no case is skipped. The row of a table is one case. The suites that
-// fail come first.
+// An invariant that judged no case is skipped. The row of a table is one case.
 func writeJUnit(out io.Writer, of report) error {
 	results := of.Results
 	if len(results) == 0 { // CI servers reject a file without a test case
@@ -56,7 +54,6 @@ func writeJUnit(out io.Writer, of report) error {
 		all.Failures += suite.Failures
 		all.Suites = append(all.Suites, suite)
 	}
-	slices.SortStableFunc(all.Suites, func(a, b junitSuite) int { return min(1, b.Failures) - min(1, a.Failures) })
 	if _, err := io.WriteString(out, xml.Header); err != nil {
 		return err
 	}
