@@ -83,7 +83,7 @@ func TestTheREADMEsWorkerOnNodeChargesTwiceUntilItIsFixed(t *testing.T) {
 
 func TestStripesSDKOnNodeChargesTwiceUntilItGetsAKey(t *testing.T) {
 	const page = "docs/engine/chaos.md"
-	failed, passed := wantFixed(t, "stripe", page, "Each attempt has sent a new key")
+	failed, passed := wantFixed(t, "stripe", page, "attempt has sent a new key")
 	documented.BlockWith(t, "../../"+page, "FAIL  doubled in POST api.stripe.com").ExpectIn(t, failed)
 	documented.BlockWith(t, "../../"+page, "It rests on these hosts").ExpectIn(t, passed)
 }

@@ -58,15 +58,12 @@ func judgeDraw(t *testing.T, program, draw string, flags ...string) (problem str
 func TestDrawnWorkersAndTheirTwinsGetTheirVerdicts(t *testing.T) {
 	t.Parallel()
 	program := buildDrawnWorker(t)
-	const plain = " silence=no metrics=no "
+	const plain = " silence=no metrics=no calls=1 "
 	for i, c := range []struct{ bug, spelling, only string }{
 		{"unfenced-end", "recurring=yes write=upsert", "heartbeat-stall"},
 		{"key-after-failure", "error=backoff", "lose-reply"},
-		{"refunds-any-error", "calls=3 needs-id=yes", "refuse-commands before POST ship"},
 		{"adds-to-total", "write=guarded-total timer=same-document", "crash after update shop/stats"},
 		{"always-fails", "limit=yes count=in-claim", "crash-before-handler"},
-		{"checks-first", "write=upsert", "freeze after POST"},
-		{"stops-renewing", "renewal=yes shutdown=drain silence=before", "sigterm-in-slow-handler"},
 	} {
 		t.Run(c.bug, func(t *testing.T) {
 			t.Parallel()

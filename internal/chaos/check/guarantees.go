@@ -165,33 +165,37 @@ func checkNextAttempt(row *Row, q *queue.Description, isMissing bool) {
 	}
 }
 
-// startsTwice describes a call or an end that more workers have sent after the fault than the job
-// has of them, or returns "". A worker counts once it has changed something, as its claim does. An
-// attempt that outlives its lease is rightly followed by another.
+// startsTwice describes a call or an end that more attempts have sent after the fault than the job
+// has of them, or returns "". An attempt begins with a claim, or with whatever a worker changes
+// first, and one process may run several. One that outlives its lease is rightly followed by
+// another.
 func startsTwice(trace history.Trace, q *queue.Description, lease time.Duration) string {
 	fault := trace.FirstFault()
-	tookAt := map[string]time.Duration{}   // by actor
-	senders := map[string][]history.Step{} // by name: the first of each actor
+	takes := map[string]history.Trace{}   // by actor: the step that has begun each attempt
+	senders := map[string]history.Trace{} // by name: the beginnings of the attempts that have sent it
+	sent := map[[2]string]int{}           // by actor and name
 	var finishedAt time.Duration
 	for _, step := range trace[max(0, fault):] {
 		if !step.Writes || step.IsBackground || step.Process == history.Publisher {
 			continue
 		}
-		at, hasTaken := tookAt[step.Actor()]
+		own, key := takes[step.Actor()], [2]string{step.Actor(), step.Name}
 		isVictim := fault >= 0 && step.IsBy(&trace[fault])
-		if !hasTaken && step.Kind == history.Command && step.Changes && (!isVictim || q.IsClaim(step.Name)) {
-			tookAt[step.Actor()] = step.At
+		isTake := q.IsClaim(step.Name) || (!isVictim && (len(own) == 0 || step.Name == own[0].Name))
+		if isTake && step.Kind == history.Command && step.Changes {
+			takes[step.Actor()] = append(own, step)
 		}
 		earlier, usual := senders[step.Name], q.Life.CountOf(step.Name)
-		counts := hasTaken && usual > 0 && (step.Kind == history.Call || step.Name == q.Finish)
-		if !counts || slices.ContainsFunc(earlier, func(s history.Step) bool { return s.IsBy(&step) }) {
+		if usual == 0 || sent[key] >= len(own) || (step.Kind != history.Call && step.Name != q.Finish) {
 			continue
 		}
-		senders[step.Name] = append(earlier, step)
+		take := own[sent[key]]
+		sent[key]++
+		senders[step.Name] = append(earlier, take)
 		if len(earlier) >= usual {
 			last := earlier[len(earlier)-1]
-			if (at-tookAt[last.Actor()]).Abs() < lease/2 || (finishedAt > 0 && finishedAt < at) {
-				return fmt.Sprintf("%s and %s have both run the job, and sent %q", last.Process, step.Process, step.Name)
+			if (take.At-last.At).Abs() < lease/2 || (finishedAt > 0 && finishedAt < take.At) {
+				return fmt.Sprintf("the job has run twice: an attempt of %s and one of %s have both sent %q", last.Process, step.Process, step.Name)
 			}
 		}
 		if step.Name == q.Finish && step.Changes && len(earlier)+1 == usual {

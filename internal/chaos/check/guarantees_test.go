@@ -32,7 +32,9 @@ func TestATraceDecidesAGuarantee(t *testing.T) {
 		{crash, plainly, held + takeover + ", c claim, c pay, c end", NextAttempt},
 		{crash, plainly, held + ", b claim 60s, c claim, b end futile, c end", NextAttempt}, // the handler returns early
 		{crash, plainly, held + takeover + ", b end, c claim 200s, c pay", NextAttempt},
-		{crash, plainly, held + takeover + ", c claim 120s, c pay, c end", ""}, // b has outlived its lease
+		{crash, plainly, held + takeover + ", c claim 120s, c pay, c end", ""},              // b has outlived its lease
+		{crash, plainly, held + ", b renew 60s, b pay, b renew, b pay, b end", NextAttempt}, // two takeovers in one process
+		{crash, plainly, held + takeover + ", b renew, b pay, b end", ""},                   // one attempt repeats its call
 		{crash, locking, "a lock, a fault, b lock, b pay, b end, b unlock, c lock, c unlock", ""},
 		{refusal, plainly, "a claim, a fault, a pay, a end", ""},
 		{refusal, plainly, "a claim, a fault, a fail, a claim, b claim, a pay, b pay, b end", NextAttempt},
