@@ -114,6 +114,8 @@ func TestAFixIsNamedOnlyIfItFits(t *testing.T) {
 	}
 	wantAll(t, fixes["doubled in limits.calls"], "--ignore limits.calls")
 	wantAll(t, fixes["extra in POST pay.example/refunds"], "only when no attempt will follow")
+	twice := e.with(crash, runOf("a claim, a limit, a fault, b claim, b limit, b pay, b end", job(""), limited("0"), paid)).last()
+	wantAll(t, twice.Findings[0].Fix, "subtracted twice")
 	stuck := e.with(crash, runOf("a claim, a fault", `jobs {"_id": 1, "status": "open"}`)).last()
 	for _, f := range stuck.Findings {
 		if f.Subject != "" {

@@ -19,6 +19,8 @@ const fencedEnd = "a fenced end: let each claim store a new token, and put that 
 
 const stableKey = "an idempotency key that stays the same across attempts, such as the job's ID with the call's name"
 
+const onceOnly = "one transaction for this write and the job's end, or store the job's ID with the same update, and filter by its absence"
+
 // fixes has them by a check's key, or by its harm to the data.
 var fixes = map[string]string{
 	Doubled: "an upsert by the job's ID, or one transaction for this write and the job's end",
@@ -63,8 +65,10 @@ func fixOf(f *Finding, row *Row, harms []harm, q *queue.Description) string {
 			"use one transaction for this write and the job's end")
 	case !isCall && h.how == outcome.IsSet:
 		return fmt.Sprintf("let the attempt that succeeds clear it. If it only notes an attempt, give --ignore %s", subject)
+	case !isCall && h.how == outcome.Lower && writesTo(run.Trace.Work(), h.source) > writesTo(q.Life, h.source):
+		return "it was subtracted twice, so use " + onceOnly
 	case !isCall && key == Doubled && subject != h.source:
-		return "one transaction for this write and the job's end, or store the job's ID with the same update, and filter by its absence"
+		return onceOnly
 	case !isCall:
 		return fixes[key]
 	case key == Changed && reuse.Match != outbound.New && reuse.Name() != reuse.Earlier.Record.Source:
