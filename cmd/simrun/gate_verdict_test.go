@@ -124,11 +124,11 @@ func runGate(t *testing.T, isInterrupted bool) (exit int, output string) {
 	return exitUsage, out.String() + err.Error()
 }
 
-func TestTheTallyOfSingleFaultsIsNotGreenIfOneHasFailed(t *testing.T) {
+func TestNoRowIsGreenIfEverySingleFaultHasFailed(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
 	wantJobsTable(t, exitViolated, []string{"-silent", "-pays", "-write", "insert"}, "--only", "crash after update jobs (paidCents)", "--report", folder)
-	wantParts(t, readFile(t, filepath.Join(folder, "summary.md")), "| ❌ | table single faults |")
-	wantParts(t, readFile(t, filepath.Join(folder, "junit.xml")), "2 of 2 runs failed")
-	wantParts(t, readFile(t, filepath.Join(folder, "index.html")), `✗</td><th scope="row">table single faults</th><td>2 runs, 2 failed`)
+	wantVerdict(t, folder, reports.Failed, "doubled in ledger")
+	wantNone(t, readFile(t, filepath.Join(folder, "summary.md")), "| ✅ |")
+	wantNone(t, readFile(t, filepath.Join(folder, "index.html")), `<tr class="holds">`)
 }

@@ -74,6 +74,7 @@ func TestTheReportOfAMutantsSearchAgreesWithTheTerminal(t *testing.T) {
 	wantParts(t, readFile(t, filepath.Join(saved, "index.html")), "The mutant failure-as-success is killed",
 		`<details open><summary>All results`, `href="`+name+`"`, `.html">Show the run</a>`)
 	wantParts(t, readFile(t, filepath.Join(saved, name)), "with the mutant failure-as-success")
+	wantCardsOpenTheirInvariants(t, saved)
 }
 
 // wantPageLeadsWithItsViolation checks a saved run under a name that does not have its invariant.
@@ -90,11 +91,9 @@ func wantPageLeadsWithItsViolation(t *testing.T, saved string) {
 	}
 }
 
-func TestEachCardOfSavedRunsOpensThePageOfItsInvariant(t *testing.T) {
-	t.Parallel()
-	saved, report := t.TempDir(), t.TempDir()
-	simrun("explore", "--mutant", "claim-takes-locked", "--runs", "12", "--save", saved)
-	simrun("report", saved, "--to", report)
+// wantCardsOpenTheirInvariants checks the report of saved runs, each of which can violate several.
+func wantCardsOpenTheirInvariants(t *testing.T, report string) {
+	t.Helper()
 	cards := regexp.MustCompile(`(?s)<h3>(I\d+) .*?class="button" href="([^"]+)"`).FindAllStringSubmatch(readFile(t, filepath.Join(report, "index.html")), -1)
 	for _, card := range cards {
 		verdict := verdictOfPage.FindStringSubmatch(readFile(t, filepath.Join(report, card[2])))
