@@ -65,9 +65,9 @@ func (b *Bench) load(trial *rows.Trial) (settled bool, err error) {
 	if !s.queue.IsProtocol() {
 		return b.awaitRest(trial)
 	}
-	// Once the protocol's deliveries have settled, only a stale handler can still write.
+	// Once the protocol's deliveries have settled, only a stale handler can still write or report.
 	settled, err = r.AwaitSettled(r.RecoveryLimit(), r.Publisher().IsDone)
-	if err == nil && settled && len(r.WrittenSources()) > 0 {
+	if err == nil && settled && (len(r.WrittenSources()) > 0 || trial.Script.UntilLost) {
 		_, err = b.awaitQuiet(trial, r.Lease()/4, 2*r.Lease())
 	}
 	return settled, err

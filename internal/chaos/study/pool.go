@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/chaos/bench"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
@@ -186,6 +187,11 @@ func (p *pool) adapt(round *player.Round) (shrinks bool) {
 func mayHavePendingWork(trial rows.Trial, round *player.Round) bool {
 	if round.Idled > 0 || !round.Settled { // one of its workers is of no use, or still at work
 		return true
+	}
+	// A job may end before its dead worker's lease of an ordered topic. The next round would see
+	// that lease expire without any fault.
+	if kind, _ := trial.Fault(); kind == faults.Crash && !round.Foreign && round.Trace.FirstFault() >= 0 {
+		return round.Trace[len(round.Trace)-1].At-round.Trace[round.Trace.FirstFault()].At < round.Lease
 	}
 	return round.Foreign && (!trial.IsComparable() || (trial.IsComplete != nil && !trial.IsComplete(round.Data)))
 }
