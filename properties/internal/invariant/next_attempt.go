@@ -41,6 +41,7 @@ func (n *numberingChecker) checkStart(s *State, started *Handler) {
 			!other.postponed && !s.excused(byHand, n.unlocked[started.DeliveryID]) {
 			s.Violate("expected one handler for attempt %d of delivery %s; saw a second one start",
 				started.Number, started.DeliveryID)
+			return // an engine that spins has thousands of earlier ones
 		}
 	}
 }
