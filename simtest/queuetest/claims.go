@@ -38,9 +38,9 @@ type Claims struct {
 	// a retry. Faults last a quarter longer, so that they outlast the queue's leases.
 	Recovery time.Duration
 	// MaxAttempts is how often a job that always fails is started, from 1 to 10. Each fault may add
-	// one attempt, or use up one that it keeps from starting. So below 4, a lost retry can pass for
-	// one that was not due. With 0, the queue may retry for ever, but must retry at least three
-	// times.
+	// one attempt, or use up one that a worker may have claimed by then. So below 4, a lost retry
+	// can pass for one that was not due. With 0, the queue may retry for ever, but must retry at
+	// least three times.
 	MaxAttempts int
 	// LongestJob is how long a handler may take, at least 2 s. With 0 there is no limit, as when
 	// the queue renews its leases, and a long job takes one and a half times Recovery.

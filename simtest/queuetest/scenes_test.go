@@ -351,3 +351,11 @@ func TestUnknownSceneIsNamed(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestFaultBeforeAClaimUsesUpNoAttempt(t *testing.T) {
+	claims := toyClaims
+	claims.MaxAttempts = 2
+	options := only(faults.Crash, faults.LoseCall, faults.LoseReply)
+	mustPass(t, explore(t, options, claims, openToy(none, 2)))
+	wantLabel(t, explore(t, options, claims, openToy(retriesInTwoSteps, 2)), "after an error", "crash", "LOST")
+}

@@ -58,6 +58,9 @@ type Usual struct {
 	Wait time.Duration
 	// Lease is that of the lock, or 0 if it is not known.
 	Lease time.Duration
+	// WritesBeforeClaim counts the writes that record the workload's first error, before that
+	// job's retry is claimed. It is 0 if that is not known.
+	WritesBeforeClaim int
 	// Endings are those that the run's own workload has without faults.
 	Endings []outcome.Ending
 	// Replies has the answers in that workload.
@@ -98,6 +101,9 @@ type Facts struct {
 	Live []string
 	// Final says that the workload or the checkup has just ended.
 	Final bool
+	// Writes returns when the workers' calls have changed a store up to a time, or nil if they use
+	// a peer whose changes no run sees. It is a function since it reads the whole journal.
+	Writes func(until time.Duration) []Moment
 }
 
 // Checker returns the harms of a history so far.

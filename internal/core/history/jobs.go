@@ -133,12 +133,15 @@ func (f *Facts) attemptsAtStake(job *Key) int {
 }
 
 // unseenAttempts returns how many attempts the faults may have used up without starting a handler.
-// A fault of the producer uses up none, and a brief one in a running attempt only that attempt.
+// A fault of the producer uses up none, and a brief one in an attempt only that attempt. That lasts
+// until its result is recorded.
 func (f *Facts) unseenAttempts(job *Key) int {
 	return f.attemptsOf(job, func(i Interval) bool {
 		isOfProducer := i.Process == job.Ops[0].Actor.Process && !slices.Contains(f.Live, i.Process)
 		isInAttempt := slices.ContainsFunc(job.Holds, func(a *Hold) bool { return a.Actor == i.Actor && a.isOpenAt(i.From) })
-		return i.Is(Global) || !(isOfProducer || (isInAttempt && !i.Is(Delays|Graceful|Wears|Corrupts|Lasts)))
+		isBrief := !i.Is(Global | Delays | Graceful | Wears | Corrupts | Lasts)
+		isOfEarlierAttempt := isBrief && (isInAttempt || f.precedesClaim(i, job))
+		return i.Is(Global) || !(isOfProducer || isOfEarlierAttempt)
 	})
 }
 

@@ -96,3 +96,36 @@ func (r *Run) DelayReply(delay time.Duration) {
 	}
 	r.Inspect(func(Moment) { r.world.DelayReply(task, delay) })
 }
+
+// writes implements history.Facts.Writes. It keeps what is past, since a checker asks at each tick.
+func (r *Run) writes(until time.Duration) []Moment {
+	all, isKnown := r.pastWrites[until]
+	if !isKnown {
+		all = slices.DeleteFunc(r.allWrites(), func(at Moment) bool { return at.Time > until })
+	}
+	if until < r.Now {
+		r.pastWrites[until] = all
+	}
+	return all
+}
+
+// allWrites counts a write at its answer, since a call may block. One that has got none counts at
+// the first fault, unless it was made later.
+func (r *Run) allWrites() (all []Moment) {
+	for _, d := range r.Deeds(r.Now) {
+		if d.Of(faultspec.HTTP) || (d.Of(faultspec.Network) && d.Verb == "send") {
+			return nil
+		}
+		at := d.answered
+		if !at.IsSet() {
+			at = Moment{Event: d.Event, Time: d.Time}
+			if len(r.Faults) > 0 && r.Faults[0].From.Event > at.Event {
+				at = r.Faults[0].From
+			}
+		}
+		if d.IsDurable {
+			all = append(all, at)
+		}
+	}
+	return all
+}

@@ -75,6 +75,9 @@ func (o *observer) step(now Moment) (actions []action) {
 func (o *observer) drive(now Moment) {
 	o.Final = o.driver.Step(now)
 	o.checkAll()
+	if o.Final && !o.HasFaults {
+		o.writesBeforeClaim = o.WritesBeforeClaim()
+	}
 	switch {
 	case !o.Final:
 	case o.EndsEarly:

@@ -112,6 +112,10 @@ type Run struct {
 	shorterSpan time.Duration
 	// untried has the experiments that the verdict has lacked.
 	untried []history.Experiment
+	// writesBeforeClaim is that of history.Usual, for a workload without faults.
+	writesBeforeClaim int
+	// pastWrites has the results of writes.
+	pastWrites map[time.Duration][]Moment
 	// closed is when the workers have got their last SIGTERM, or 0.
 	closed time.Duration
 	// next is what the observer does after its step.
@@ -139,10 +143,13 @@ func NewRun(subject Subject, test Test, usual history.Usual, w *world.World, sta
 	if test.Patient {
 		rules.Patience = rules.LongWait()
 	}
-	return &Run{
+	r := &Run{
 		Subject: subject, Test: test, Facts: history.Facts{History: &history.History{}, Rules: rules, Usual: usual},
 		world: w, start: start, journalReader: newJournalReader(), exercised: map[string]bool{},
 	}
+	r.Writes = r.writes
+	r.pastWrites = map[time.Duration][]Moment{}
+	return r
 }
 
 // Start is the wall clock at the beginning of the run.

@@ -172,6 +172,7 @@ func (u *Usuals) note(workload Trial, seed uint64, run *Run) {
 		learned := run.Learned(nil)
 		usual.Unfair = learned.Unfair
 		usual.Endings = learned.Endings
+		usual.WritesBeforeClaim = run.writesBeforeClaim
 		usual.Replies = run.Replies
 	}
 	u.workloads.Store(workloadRun{workload.Key(), seed}, &usual)
