@@ -82,7 +82,7 @@
 //     stored. An ID in an answer cannot be compared if it is stored nowhere after a retry, since
 //     the record may have the ID of another try.
 //   - Answers: their first 256 KB, in which words with digits are masked unless the body is JSON.
-//     The answers to reads count only in races, in deploys and with a cold cache. An error that a
+//     The answers to reads count only in races, in deploys and with Service.Caches. An error that a
 //     retry overcomes counts if it still comes 90 s after a failed call. After a fault, a field is
 //     wrong if it is gone or empty, or if its number has changed by more than tries or time
 //     explain. In a late answer, only a fall to 0 shows that. Any other change cannot be compared,
@@ -125,11 +125,12 @@
 // both get the first one's answer, so refuse with a status where the second must lose. If two
 // orders end differently, -v prints "the order matters".
 //
-// A derived rival changes one record, and keeps the step's headers. It races only if the
-// application accepts it in place of the step. With Cookie or Authorization it is called "a variant
-// of itself". A race with another user ends the flow, so later assertions do not run. A request
-// that joins its rival's work, as with singleflight, can look like a lost update. A race is only
-// minor if its loser just raises a counter, or gets a new answer such as "already running".
+// A derived rival changes one record, and keeps the step's headers apart from an idempotency key.
+// It races only if the application accepts it in place of the step. With Cookie or Authorization it
+// is called "a variant of itself". A step without a body, a query or a header of its own needs no
+// rival but its copy. A race with another user ends the flow, so later assertions do not run. A
+// request that joins its rival's work, as with singleflight, can look like a lost update. A race is
+// only minor if its loser just raises a counter, or gets a new answer such as "already running".
 //
 // # Rollouts
 //

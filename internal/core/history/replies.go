@@ -25,11 +25,13 @@ type Replies map[Place]Reply
 // Timetable has the time of a run at which each request is sent, and at which the Setup begins.
 type Timetable map[Place]time.Duration
 
-// Two places of a Timetable belong to no request. Setup stands for the user's setup, and Afterwards
-// has for how long the run goes on after its workload.
+// Some places of a Timetable belong to no request. Setup stands for the user's setup, and
+// Afterwards has for how long the run goes on after its workload. Eviction has the time of the read
+// before which the caches are emptied.
 var (
 	Setup      = Place{Step: -1}
 	Afterwards = Place{Step: -2}
+	Eviction   = Place{Step: -3}
 )
 
 // Experiment is a control run of an application. It sends each request once and in order, and
@@ -37,6 +39,8 @@ var (
 type Experiment struct {
 	Timetable Timetable
 	Faults    []faults.Fault
+	// IsReplay says that it instead has the scene and the faults of the run that asks for it.
+	IsReplay bool
 }
 
 // Place identifies a request of a flow in every run. A step has its index, and no Read. A read has

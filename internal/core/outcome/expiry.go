@@ -124,3 +124,33 @@ func (f *Form) Leftovers(before, want, got *Snapshot) Outcome {
 	}
 	return Of(all...)
 }
+
+// Deletion counts the keys with a TTL that a source has before a step, and those that it deletes.
+type Deletion struct{ Had, Deleted int }
+
+// Deletions returns those of one step by their sources. It goes by the stored keys, since the
+// canonical form cannot tell a session that should be gone from one that a repeat has added.
+func (f *Form) Deletions(course Course) map[string]Deletion {
+	after, end := f.expiringKeys(course.After), f.expiringKeys(course.End)
+	all := map[string]Deletion{}
+	for key, source := range f.expiringKeys(course.Before) {
+		d := all[source]
+		d.Had++
+		if after[key] == "" || end[key] == "" {
+			d.Deleted++
+		}
+		all[source] = d
+	}
+	return all
+}
+
+// expiringKeys has the source of each key with a TTL.
+func (f *Form) expiringKeys(listing Listing) map[string]string {
+	sources := map[string]string{}
+	for _, r := range listing.Records {
+		if r.TTL > 0 {
+			sources[r.Get(state.KeyField)] = f.SourceOf(r)
+		}
+	}
+	return sources
+}

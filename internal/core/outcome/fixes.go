@@ -16,5 +16,6 @@ var (
 	OneTransaction   = Fix{"one transaction", fixesPage + "two-writes"}
 	ExpiringClaim    = Fix{"a claim that expires", fixesPage + "a-claim-that-never-expires"}
 	Outbox           = Fix{"an outbox that tries until the call succeeds", fixesPage + "a-write-and-an-outside-call"}
+	StableKey        = Fix{"an idempotency key that stays the same across attempts, such as the order's ID with the call's name", fixesPage + "a-write-and-an-outside-call"}
 	KeyForCall       = Fix{"an idempotency key that is the same in every attempt, with its header in IdempotencyKeys", fixesPage + "a-write-and-an-outside-call"}
 )

@@ -53,6 +53,8 @@ type Difference struct {
 	HasWork bool `json:",omitempty"`
 	// StandsFor has the result of Names for those differences.
 	StandsFor []string `json:",omitempty"`
+	// HasFreshKey says that a repeated call has had another idempotency key than the first.
+	HasFreshKey bool `json:",omitempty"`
 	// IsOfHang says that the run has a request that never gets an answer. Diff says why.
 	IsOfHang bool `json:",omitempty"`
 }

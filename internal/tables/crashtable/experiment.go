@@ -25,6 +25,9 @@ type experimentRun struct {
 }
 
 func experimentRunOf(trial search.Trial, e history.Experiment) experimentRun {
+	if e.IsReplay {
+		return experimentRun{fmt.Sprint(e, trial.Plan.String()), trial.Seed}
+	}
 	return experimentRun{fmt.Sprint(e), trial.Seed}
 }
 
@@ -70,11 +73,14 @@ func (u *Usuals) experiment(e history.Experiment, trial search.Trial, scene stri
 		return o
 	}
 	request := runner.Aside(faults.Plan{Scene: scene, Faults: e.Faults}, trial.Seed)
+	if e.IsReplay {
+		request.Plan = trial.Plan
+	}
 	request.Timetable = e.Timetable
 	if control, err := simulate(request); err == nil && control.Run != nil {
 		o = control.Run.OfExperiment
 	}
-	if len(o) > 0 && len(e.Timetable) > 0 {
+	if len(o) > 0 && len(e.Timetable) > 0 && !e.IsReplay {
 		plain := u.experiment(history.Experiment{Timetable: history.Timetable{}}, trial, scene, simulate).Clauses()
 		o = slices.DeleteFunc(slices.Clone(o), func(d outcome.Difference) bool { return slices.Contains(plain, d.Line) })
 	}

@@ -17,6 +17,8 @@ type Prepared struct {
 	Omitted string
 	// IsUnplayable says that the scene has no reference, and so gets no run.
 	IsUnplayable bool
+	// IsUntried says that its race may well happen all the same.
+	IsUntried bool
 	// Runs counts those of the references.
 	Runs int
 }
@@ -50,6 +52,7 @@ func (t *Filler) runDeferred(likely bool) {
 		}
 		if t.isSpare(scene) && !t.selection.asksFor(scene) {
 			t.omitted = append(t.omitted, Omission{spareTitle, scene.Race})
+			t.Table.addUntried(scene.Race)
 			continue
 		}
 		if t.Err != nil || t.IsEnough() {
@@ -89,6 +92,9 @@ func (t *Filler) planDeferred(scene Scene) ([]Plan, error) {
 	t.deferred.count(scene, prepared.Runs)
 	t.Table.describe(prepared.Report)
 	t.omitted = append(t.omitted, Omission{prepared.Omitted, scene.Race})
+	if prepared.IsUntried {
+		t.Table.addUntried(scene.Race)
+	}
 	if prepared.IsUnplayable && prepared.Omitted != "" && t.selection.asksFor(scene) {
 		t.selection.unplayed = append(t.selection.unplayed, prepared.Omitted+": "+scene.Race)
 	}
@@ -130,6 +136,13 @@ func (t *Table) describe(lines []string) {
 		if !slices.Contains(t.Reference, line) {
 			t.Reference = append(t.Reference, line)
 		}
+	}
+}
+
+// addUntried makes a pass partial.
+func (t *Table) addUntried(race string) {
+	if !slices.Contains(t.unchecked.Untried, race) {
+		t.unchecked.Untried = append(slices.Clip(t.unchecked.Untried), race)
 	}
 }
 

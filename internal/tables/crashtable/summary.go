@@ -22,19 +22,26 @@ type Unchecked struct {
 	Uncompared []string
 	// Races counts those that were left out, wholly or in part.
 	Races int
+	// Untried names the races that can happen, and have had no run. The test then passes only in
+	// part.
+	Untried []string
 	// Versions has whole lines about dependencies that are not built as they are shipped.
 	Versions []string
 	// Notes has other lines that every result shows.
 	Notes []string
 }
 
-// warnings returns the reason for a pass in part, if there is one.
-func (u Unchecked) warnings() []string {
-	if len(u.Uncompared) == 0 {
-		return nil
+// warnings returns the reasons for a pass in part.
+func (u Unchecked) warnings() (reasons []string) {
+	if len(u.Uncompared) > 0 {
+		reasons = append(reasons, "this data cannot be compared, so a bug in it would pass: "+strings.Join(firstOf(u.Uncompared, NamesInLine, "names"), ", ")+
+			". -v says why. If it does not matter, add a line \"ignore NAME\" to the test's approved file, or list a Redis key in Service.Caches")
 	}
-	return []string{"this data cannot be compared, so a bug in it would pass: " + strings.Join(firstOf(u.Uncompared, NamesInLine, "names"), ", ") +
-		". -v says why. If it does not matter, add a line \"ignore NAME\" to the test's approved file, or list a Redis key in Service.Caches"}
+	if len(u.Untried) > 0 {
+		reasons = append(reasons, "these races were not tried, so a bug in one would pass: "+strings.Join(firstOf(u.Untried, NamesInLine/2, "races"), "; ")+
+			". -v says why. Service.Rivals can give a step its rival, or nil if it has none")
+	}
+	return reasons
 }
 
 // NamesInLine fits a screen.

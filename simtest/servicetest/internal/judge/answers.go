@@ -132,7 +132,26 @@ func (l *Library) LearnTimed(quick, slow observed.Step) {
 	}
 }
 
-// DiffersInNumber reports whether two answers to a request do so.
+// LearnCounts takes one request in two runs that leave the same data, of which the second has had
+// one more request by then. A number that rises by one counts requests, unless it may be a flag.
+func (l *Library) LearnCounts(usual, later observed.Step) {
+	first, second := l.fieldsOf(usual), l.fieldsOf(later)
+	for _, path := range first.differsFrom(second) {
+		count, err := strconv.Atoi(first[path])
+		if err == nil && count > 0 && path != statusField && second[path] == strconv.Itoa(count+1) {
+			l.Timed[usual.Route+"."+path] = true
+		}
+	}
+}
+
+// HasNumber reports whether the answer to a request has one.
+func (l *Library) HasNumber(s observed.Step) bool {
+	fields := l.fieldsOf(s)
+	delete(fields, statusField)
+	return slices.ContainsFunc(slices.Collect(maps.Values(fields)), isNumber)
+}
+
+// DiffersInNumber reports whether two answers to a request have different numbers.
 func (l *Library) DiffersInNumber(a, b observed.Step) bool {
 	first, second := l.fieldsOf(a), l.fieldsOf(b)
 	return slices.ContainsFunc(first.differsFrom(second), func(path string) bool { return path != statusField && isNumber(first[path]) })

@@ -18,12 +18,9 @@ import (
 // locks of a transaction whose end MongoDB has not heard, which no program can free.
 const longRefusal = 90 * time.Second
 
-func (l *Library) course(got *observed.Observation, want scene.References) []outcome.Outcome {
+func (l *Library) course(got *observed.Observation, want scene.References, spareKeys outcome.Outcome) []outcome.Outcome {
 	all := append(l.acceptedTwice(got, want.Repeats), l.otherReplies(got, want.Replies))
-	hasTTL := slices.ContainsFunc(got.State.Records, func(r state.Record) bool { return r.TTL > 0 })
-	if usual := l.Usual(want.AnyOf); hasTTL && len(got.Sent()) == len(usual.Plain.Sent()) {
-		all = append(all, usual.Form.Leftovers(usual.Before, usual.Ends[0], usual.Form.Apply(got.State)))
-	}
+	all = append(all, spareKeys)
 	all = append(all, reusedKeys(got)...)
 	for _, s := range got.Steps {
 		all = append(all, longWait(s, got.Disturbance))
@@ -48,6 +45,17 @@ func reusedKeys(got *observed.Observation) (all []outcome.Outcome) {
 		all = append(all, outcome.Of(d))
 	}
 	return all
+}
+
+// explainFreshKeys says why a host has not recognized a repeated call.
+func (l *Library) explainFreshKeys(o outcome.Outcome, got *observed.Observation) {
+	for i, d := range o {
+		isItsSource := func(source string) bool { return l.Form.SourceOf(state.Record{Source: source}) == d.Source }
+		if d.Kind == outcome.CallRepeated && slices.ContainsFunc(got.FreshKeys, isItsSource) {
+			o[i].HasFreshKey = true
+			o[i].Diff = slices.Concat([]string{"  its idempotency key has changed between the tries"}, d.Diff)
+		}
+	}
 }
 
 // acceptedTwice finds two copies that overlap and are both accepted, although the second of two in
@@ -87,9 +95,33 @@ func (l *Library) otherReplies(got *observed.Observation, id scene.ID) (o outcom
 	for _, found := range warm.nearestEnd(warm.Form.Apply(replies)) {
 		d := outcome.NeedsCache.Of(found.Source)
 		d.Diff = found.Diff
-		o = append(o, d)
+		if timed := l.timedFields(got, found); len(timed) > 0 { // a miss takes longer than a hit
+			o = append(o, timed...)
+		} else {
+			o = append(o, d)
+		}
 	}
 	return outcome.Of(o...)
+}
+
+// timedFields takes a difference between two answers. If no other fields than those of Timed
+// differ, it returns each as uncompared.
+func (l *Library) timedFields(got *observed.Observation, d outcome.Difference) (all []outcome.Difference) {
+	requests := slices.Concat(got.Steps, got.Reads)
+	i := slices.IndexFunc(requests, func(s observed.Step) bool { return s.Name == d.Source })
+	for _, r := range d.Records {
+		if i < 0 || len(r.Fields) == 0 {
+			return nil
+		}
+		for _, path := range r.Fields {
+			s := requests[i]
+			if !l.Timed[s.Route+"."+path] {
+				return nil
+			}
+			all = append(all, uncompared(outcome.WrongAnswer.Of(s.Name, path), s, path))
+		}
+	}
+	return all
 }
 
 // longWait finds a request that is refused long after a call has gone wrong, although it is

@@ -80,7 +80,8 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 			j.End = withoutConsequences(j.End, got.Steps)
 		}
 		if want.Overlap != nil && got.Race != nil {
-			j.End = l.ofOverlap(got, want, control, j.End)
+			doubted := filter(j.End, control.doubts)
+			j.End = append(l.ofOverlap(got, want, control, slices.DeleteFunc(j.End, control.doubts)), doubted...)
 		}
 		if control.leavesNoHarm(j.End) {
 			j.End = append(j.End, halted(got)...)
@@ -89,12 +90,17 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 			j.End = append(j.End, l.notRenewed(got, want.AnyOf)...)
 		}
 		if !want.IsContest() { // the flow's own order has those of the course too
-			j.Course = l.course(got, want)
+			spare, undeleted := l.surplusKeys(got, want.AnyOf)
+			if control.leavesNoHarm(j.End) {
+				j.End = append(j.End, undeleted...)
+			}
+			j.Course = l.course(got, want, spare)
 		}
 		if control.leavesNoHarm(j.End) { // or else the answers may only follow from the state
 			j.Course = append(j.Course, l.wrongAnswers(got, want.AnyOf)...)
 		}
 		l.addHang(&j, got, want)
+		l.explainFreshKeys(j.End, got)
 		if loop := got.Restarts; loop != nil && len(j.End) > 0 { // as a difference, it would void the user's lines
 			j.End[0].Diff = slices.Insert(j.End[0].Diff, 0, "  "+DifferenceOf(loop).Line+": "+loop.Text)
 		}
@@ -104,7 +110,7 @@ func (l *Library) Judge(got *observed.Observation, want scene.References, contro
 		return Judgement{Restart: j.Restart}
 	}
 	for i, d := range j.End {
-		if control.Doubts[d.Line] != "" {
+		if control.doubts(d) {
 			j.End[i].Tolerated = outcome.Uncompared
 		}
 	}
@@ -131,8 +137,10 @@ func withoutConsequences(o outcome.Outcome, steps []observed.Step) outcome.Outco
 
 // leavesNoHarm reports whether each difference may be right, so that none can explain another harm.
 func (c Control) leavesNoHarm(o outcome.Outcome) bool {
-	return !slices.ContainsFunc(o, func(d outcome.Difference) bool { return d.Tolerated != outcome.Uncompared && c.Doubts[d.Line] == "" })
+	return !slices.ContainsFunc(o, func(d outcome.Difference) bool { return d.Tolerated != outcome.Uncompared && !c.doubts(d) })
 }
+
+func (c Control) doubts(d outcome.Difference) bool { return c.Doubts[d.Line] != "" }
 
 func (c Control) isUsual(clause string) bool { return slices.Contains(c.Usual, clause) }
 

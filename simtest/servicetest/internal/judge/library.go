@@ -29,9 +29,12 @@ type Library struct {
 	Announced outcome.Outcome
 	// Renewals has those of each step that has any.
 	Renewals map[int][]outcome.Renewal
+	// Deletions has those of each step that deletes a key with a TTL.
+	Deletions map[int]map[string]outcome.Deletion
 	// Again has the observed.Step.Again of each step that is sent twice in a row.
 	Again map[int]history.Reply
-	// Timed has the numbers in answers that depend on the pace of the requests, as "ROUTE.path".
+	// Timed has the numbers in answers that depend on the pace of the requests or of their calls,
+	// or on how many requests there were, as "ROUTE.path".
 	Timed map[string]bool
 	// Logs has the result of origin.Task.Logs for all steps.
 	Logs []string

@@ -26,7 +26,7 @@ type overlap struct {
 	// logs is Library.Logs.
 	logs []string
 	// fromOrders has how the run differs from each order, and fromAlone from the state that each
-	// request leaves alone. Neither has what the held call causes by itself.
+	// request leaves alone. Neither has what the held call causes by itself, or what may be right.
 	fromOrders, fromAlone []outcome.Outcome
 	// fromStart has how the run differs from the state before both requests.
 	fromStart []outcome.Outcome
@@ -74,7 +74,7 @@ func (l *Library) ofOverlap(got *observed.Observation, want scene.References, co
 
 func (l *Library) overlapOf(got *observed.Observation, want scene.References, control Control) overlap {
 	o := overlap{Overlap: *want.Overlap, race: got.Race, snapshot: l.Form.Apply(got.State), logs: l.Logs}
-	isOfOverlap := func(d outcome.Difference) bool { return !control.hasHold(d) }
+	isOfOverlap := func(d outcome.Difference) bool { return !control.hasHold(d) && !control.doubts(d) }
 	for _, r := range l.references[want.AnyOf] {
 		if r.Plain.Race == nil {
 			continue

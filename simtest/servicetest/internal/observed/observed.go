@@ -33,6 +33,8 @@ type Observation struct {
 	Replies []state.Record
 	// ReusedKeys has one for each source.
 	ReusedKeys []ReusedKey
+	// FreshKeys has the sources of the calls that have come again under another idempotency key.
+	FreshKeys []string `json:",omitempty"`
 	// Held counts the locks and transactions that idle connections have kept while the run settled.
 	Held map[string]int
 	// Deadlock is the first statement that has ended in one, or nil.

@@ -8,12 +8,31 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
 )
 
 // mayOnlyCountTries reports whether a correct program can have the harm too. No run tells a job's
 // attempts from a reward that it adds to its own record in each attempt.
 func (h harm) mayOnlyCountTries() bool {
-	return !h.needsNoFault() && !h.ending.Cause().IsDeploy() && len(h.records) == len(h.items) && all(h.records, h.mayCountTries)
+	hasFurtherTry := !h.needsNoFault() || (h.hasOverlapped() && !slices.ContainsFunc(h.records, h.mayBeLostUpdate))
+	return hasFurtherTry && !h.ending.Cause().IsDeploy() && len(h.records) == len(h.items) && all(h.records, h.mayCountTries)
+}
+
+// hasOverlapped reports whether a copy or a rival of the step has tried the same work meanwhile.
+func (h harm) hasOverlapped() bool {
+	if c := h.run.Contest; c != nil {
+		return c.Rival == itself || c.Rival == scene.AnotherUser
+	}
+	return h.step.Copies > 1 && !h.step.IsResent && h.origin.Shape != outcome.Resent
+}
+
+// mayBeLostUpdate reports whether the step lowers a field of an item, as it does a stock.
+func (h harm) mayBeLostUpdate(it *item) bool {
+	isLowered := func(f outcome.FieldChange) bool {
+		isSame := func(own outcome.FieldChange) bool { return own.Subject == f.Subject }
+		return f.Kind == outcome.Higher && slices.ContainsFunc(it.record.ByField, isSame)
+	}
+	return h.task.count(it.source(), func(r outcome.Record) bool { return slices.ContainsFunc(r.ByField, isLowered) }) > 0
 }
 
 // mayCountTries reports whether an item has only counts that have risen by one for each further

@@ -26,6 +26,7 @@ var classes = []row[outcome.Severity]{
 
 var fixes = []row[outcome.Fix]{
 	{facts{cause: aDeploy}, outcome.TwoReleases},
+	{facts{effect: rekeyedCall}, outcome.StableKey},
 	{facts{stored: underKey}, outcome.KeyInTransaction},
 	{facts{effect: repeatedRequest}, outcome.KeyForRequest},
 	{facts{effect: overtaken}, outcome.OneStatement},

@@ -72,6 +72,8 @@ const (
 	secondWrite
 	overtaken
 	repeatedCall
+	// rekeyedCall is repeated under another idempotency key.
+	rekeyedCall
 	repeatedRecord
 	repeatedChange
 	// repeatedRequest is of a step without an idempotency key.
@@ -156,6 +158,8 @@ func (h harm) effect() effect {
 		return repeatedRequest
 	case o.Shape == outcome.Races:
 		return overtaken
+	case !h.isLoss() && !h.needsNoFault() && slices.ContainsFunc(h.items, func(it *item) bool { return it.difference.HasFreshKey }):
+		return rekeyedCall
 	case stops && h.followsClaim():
 		return claimedJob
 	case h.isLoss() && isCall && !h.isUpdate():

@@ -90,6 +90,11 @@ func (w Work) trace(run Run, e outcome.Ending) []*item {
 		for _, it := range items {
 			t.nameByScene(it)
 		}
+		for _, h := range t.harmsOf(items) {
+			for _, it := range h.items {
+				it.MayCountTries = run.Contest != nil && h.mayOnlyCountTries()
+			}
+		}
 		t.describe(items)
 		return items
 	}
@@ -211,11 +216,12 @@ func (t Task) fit(it *item) int {
 	makesIt := func(own outcome.Record) bool {
 		return own.IsMissing() && (r.IsMissing() || r.IsExtra()) && own.Was == max(r.Was, r.Is)
 	}
+	deletesIt := func(own outcome.Record) bool { return own.IsExtra() && r.IsExtra() && own.Is == r.Is }
 	writesItsFields := func(own outcome.Record) bool {
 		return len(own.Fields) == 0 || slices.ContainsFunc(own.Fields, func(field string) bool { return slices.Contains(r.Fields, field) })
 	}
 	switch {
-	case t.count(source, makesIt) > 0:
+	case t.count(source, makesIt) > 0, t.count(source, deletesIt) > 0:
 		return makesTheRecord
 	case t.count(source, writesItsFields) > 0:
 		return 2

@@ -34,6 +34,7 @@ func contestOf(race *observed.Race, s scene.Scene, routes []string) *Contest {
 func (t *tracer) nameContest(it *item) {
 	c := t.run.Contest
 	it.step = c.Held
+	it.owner = c.Held
 	it.Origin = outcome.Origin{Shape: outcome.Races, Step: c.Step, Rival: c.Rival, Effect: effectOf(it)}
 	it.Coarse = it.Origin
 	it.Code = t.writeOf(it).Code

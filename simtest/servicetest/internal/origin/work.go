@@ -97,7 +97,7 @@ func WorkOf(survey *observed.Observation, o outline.Outline, form *outcome.Form,
 	for i, step := range slices.Backward(o.Steps) {
 		before := form.Apply(survey.Between[i])
 		task := &w.Steps[i]
-		task.Undone = slices.DeleteFunc(form.Compare(nil, after, before), func(d outcome.Difference) bool { return len(d.Records) == 0 })
+		task.Undone = slices.DeleteFunc(form.Compare(before, after, before), func(d outcome.Difference) bool { return len(d.Records) == 0 })
 		if len(renewals[i]) > 0 {
 			task.Undone = append(task.Undone, outcome.Of(form.NotRenewed(renewals[i], survey.Between[i], survey.Between[i])...)...)
 		}

@@ -153,6 +153,9 @@ func (h *host) answered(r *http.Request, call *outbound.Call, answer *httptest.R
 	if answer.Code >= http.StatusBadRequest || found.Match == outbound.SameResource || (call.IsRead && slices.ContainsFunc(h.calls, known)) {
 		return
 	}
+	if seen := &h.player.seen; found.Match == outbound.FreshKey && !slices.Contains(seen.FreshKeys, record.Source) {
+		seen.FreshKeys = append(seen.FreshKeys, record.Source)
+	}
 	if found.Match != outbound.Reverts {
 		h.calls = append(h.calls, record)
 	}

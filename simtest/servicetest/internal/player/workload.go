@@ -173,6 +173,9 @@ func (w *workload) send(next int) {
 func (w *workload) sendRead() {
 	p := w.player
 	w.prepare(-1)
+	if at, ok := p.Run.Timetable[history.Eviction]; ok && p.Run.Now >= at {
+		p.stores.evictCaches()
+	}
 	send := scene.Action{Replica: w.scene.Client.ReadsAt}
 	d := w.deliveryOf(p.flow.unsentReads[0], send)
 	d.BeginAt(send.Replica)

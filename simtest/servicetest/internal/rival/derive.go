@@ -47,6 +47,9 @@ func Derive(e Evidence) (all []Recipe) {
 	names, others := partition(madeUp)
 	slices.Reverse(siblings) // a path names a container before its member
 	ofValues := recipesOf(names, others, "")
+	if len(ofValues) == 0 && e.hasKeyHeader() {
+		ofValues = []Recipe{{Name: "other-key", HasOtherKey: true}}
+	}
 	first := min(1, len(ofValues))
 	all = slices.Concat(ofValues[:first], laterFrom(firstOfKind, siblings), laterFrom(firstOfKind, ofValues[first:]))
 	if len(names) == 0 && len(numbers) > 0 { // then a number may tell the users apart
@@ -76,6 +79,29 @@ func laterFrom(index int, recipes []Recipe) []Recipe {
 		recipes[i].IsFurther = true
 	}
 	return recipes
+}
+
+func (r Request) hasKeyHeader() bool {
+	for name, keys := range r.Header {
+		if keyHeader.MatchString(name) && len(keys) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// formatHeader matches the headers that say nothing about a request's sender.
+var formatHeader = regexp.MustCompile(`(?i)^(content-|accept|user-agent$|referer$)`)
+
+// MayNameSender reports whether another user's request could differ from this one. If not, a copy
+// is the only rival that there can be.
+func (r Request) MayNameSender() bool {
+	for name := range r.Header {
+		if !formatHeader.MatchString(name) {
+			return true
+		}
+	}
+	return r.Body != "" || strings.Contains(r.Target, "?")
 }
 
 func (e Evidence) hasTold(value string) bool {

@@ -24,6 +24,9 @@ type Recipe struct {
 	// application turns the second of the two away.
 	Kept    string
 	Sibling *Sibling
+	// HasOtherKey says that the rival differs in its idempotency key alone. Any other rival but a
+	// copy gets another key too.
+	HasOtherKey bool
 	// IsGiven says that Service.Rivals makes the request.
 	IsGiven bool
 	// IsFurther says that a step with too many rivals may go without this one.
@@ -38,7 +41,9 @@ type Sibling struct {
 }
 
 // IsCopy reports whether the recipe changes nothing.
-func (r Recipe) IsCopy() bool { return len(r.Varied) == 0 && r.Sibling == nil && !r.IsGiven }
+func (r Recipe) IsCopy() bool {
+	return len(r.Varied) == 0 && r.Sibling == nil && !r.HasOtherKey && !r.IsGiven
+}
 
 // String has no value, since any may be a secret.
 func (r Recipe) String() string {
@@ -47,6 +52,8 @@ func (r Recipe) String() string {
 		return "the request of Service.Rivals"
 	case r.Sibling != nil:
 		return "the same request for another record of " + r.Sibling.Source
+	case r.HasOtherKey:
+		return "the same request with another idempotency key"
 	case r.IsCopy():
 		return "its copy"
 	}

@@ -27,13 +27,15 @@ func TestRivalsVaryWhatIsMadeUpAndKeepWhatExists(t *testing.T) {
 		want               []string
 	}{
 		{"/join/ada?code=welcome", "", "", []string{"/join/adb?code=welcome"}},
-		{"/teams/1/users/1", "", "", []string{"/teams/1/users/2"}},
-		{"/pay", "", `{"userId": 2, "amount": 1, "key": "from-an-answer"}`, []string{`/pay{"userId": 1, "amount": 1, "key": "from-an-answer"}`}},
+		{"/teams/1/users/1", "", "", []string{"/teams/1/users/1", "/teams/1/users/2"}},
+		{"/pay", "", `{"userId": 2, "amount": 1, "key": "from-an-answer"}`, []string{
+			`/pay{"userId": 2, "amount": 1, "key": "from-an-answer"}`, `/pay{"userId": 1, "amount": 1, "key": "from-an-answer"}`,
+		}},
 		{"/a", "", `{"u": {"name" : "Z\"oe"}, "password": "x"}`, []string{`/a{"u": {"name" : "Y\"oe"}, "password": "x"}`}},
 		{"/a", "application/x-www-form-urlencoded", "mail=e%40x.io&again=e%40x.io", []string{"/amail=f%40x.io&again=f%40x.io"}},
 		{"/a", "multipart/form-data; boundary=b", fmt.Sprintf(part, "ada"), []string{"/a" + fmt.Sprintf(part, "adb")}},
 		{"/a?name=ada&seat=c7", "", "", []string{"/a?name=adb&seat=c8", "/a?name=adb&seat=c7", "/a?name=ada&seat=c8"}},
-		{"/a/%zz?&=&name", "", `{"name": `, nil},
+		{"/a/%zz?&=&name", "", `{"name": `, []string{`/a/%zz?&=&name{"name": `}},
 	} {
 		step := Request{c.target, c.body, http.Header{"Content-Type": {c.kind}, "Idempotency-Key": {"k1"}}}
 		var got []string

@@ -95,7 +95,9 @@ func (l *learner) playReferences() error {
 	if err := l.learnAgreed(); err != nil {
 		return err
 	}
-	l.learnTimed(slow.Observation)
+	if err := l.learnTimed(slow.Observation); err != nil {
+		return err
+	}
 	l.describe()
 	l.describeClient(slow.Observation)
 	l.say(l.unchecked.Versions...)
@@ -260,11 +262,13 @@ func (l *learner) learnWork(slow *probe) {
 	l.surveyed = slow.Observation
 	slow.Expiring = slices.Sorted(maps.Keys(l.omitted.outlives))
 	l.learnRenewals(slow.Observation)
+	l.learnDeletions(slow.Observation)
 	l.Library.Announced = judge.Announced(slow.Observation, slices.Collect(maps.Keys(l.test.App.Replies)))
 	l.work = l.workOf(slow.Observation, &l.Library, &l.Approvals.Ignored)
 	for _, task := range l.work.Steps {
 		l.Library.Logs = append(l.Library.Logs, task.Logs()...)
 	}
+	l.learnCounts()
 	if lists := l.Approvals.Ignored.Earlier(); len(lists) > 0 && l.Approvals.HasLines() {
 		l.earlier = sync.OnceValue(func() []view { return l.earlierViews(slow.Observation, lists) })
 	}

@@ -32,6 +32,9 @@ func (l *learner) listContests(survey *observed.Observation) (entries []rows.Ent
 		if len(rivals) == 0 {
 			alone = append(alone, step.Name)
 		}
+		if len(rivals) == 0 && l.needsRival(step, survey) {
+			l.unchecked.Untried = append(l.unchecked.Untried, step.Name+" and another user")
+		}
 		first := min(1, len(rivals))
 		best = append(best, rivals[:first]...)
 		others = append(others, rivals[first:]...)
@@ -54,6 +57,20 @@ func (l *learner) listContests(survey *observed.Observation) (entries []rows.Ent
 		}
 	}
 	return entries, nil
+}
+
+// needsRival reports whether a step reads data and then writes it, so that another user might get
+// in between. The test may have said that there is none.
+func (l *learner) needsRival(step outline.Step, survey *observed.Observation) bool {
+	if _, isListed := l.test.App.RivalFor(step.Route); isListed || !evidenceOf(step.Step, survey).MayNameSender() {
+		return false
+	}
+	for i, c := range step.Handling {
+		if c.IsRead() && len(outline.TouchedBy(step.Handling[i:i+1]).Conflicts(outline.TouchedBy(step.Handling[i+1:]))) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *learner) addContest(c rows.Contest) rows.Entry {
@@ -84,7 +101,9 @@ func (l *learner) rivalsOf(step outline.Step, survey *observed.Observation) (all
 			}
 		}
 		if left := len(recipes) - len(all); left > 0 {
-			l.skipRaces("not raced, since the step has too many values", []string{fmt.Sprintf("%s and its last %d rivals", step.Name, left)})
+			untried := fmt.Sprintf("%s and its last %d rivals", step.Name, left)
+			l.skipRaces("not raced, since the step has too many values", []string{untried})
+			l.unchecked.Untried = append(l.unchecked.Untried, untried)
 		}
 	}
 	return slices.DeleteFunc(all, func(c rows.Contest) bool { return !c.HasHolds() })
@@ -127,6 +146,7 @@ func (l *learner) learnContest(race *furtherRace, c rows.Contest) (err error) {
 		switch {
 		case reason == refusedRival, err != nil:
 			race.prepared.Omitted = reason
+			race.prepared.IsUntried = true
 			return err
 		case reason != "":
 			l.say(fmt.Sprintf("%s: %s with the same %s", reason, c.Held.Name, c.Recipe.Kept))

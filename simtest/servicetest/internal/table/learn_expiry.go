@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
 )
@@ -51,6 +52,8 @@ func (l *learner) learnExpiry(survey *probe) {
 // isFilledOnMiss reports whether a read of the flow writes a key, or a step does so after it has
 // looked first there and then elsewhere.
 func isFilledOnMiss(source string, survey *observed.Observation) bool {
+	// A script has no target, but its store says what it has written.
+	writesIt := func(use operation.Use) bool { return use.Writes && state.MayBeObject(source, use.Object) }
 	for _, request := range slices.Concat(survey.Steps, survey.Reads) {
 		hasMissed, hasLoaded := false, request.Place.IsRead()
 		for _, c := range survey.Calls {
@@ -59,7 +62,7 @@ func isFilledOnMiss(source string, survey *observed.Observation) bool {
 			}
 			isOwn := state.IsTarget(source, c.Target)
 			switch {
-			case isOwn && c.IsDurable && hasLoaded:
+			case isOwn && c.IsDurable && hasLoaded, request.Place.IsRead() && c.IsDurable && slices.ContainsFunc(c.Uses, writesIt):
 				return true
 			case isOwn && c.IsRead():
 				hasMissed = true

@@ -179,6 +179,7 @@ func (l *learner) fillLibrary(race *furtherRace, ordersOf func([]variation) ([]o
 	switch {
 	case len(l.orders) == 0:
 		race.prepared.Omitted = "not raced, since the flow or a program fails if the two are brought together"
+		race.prepared.IsUntried = true
 		race.prepared.IsUnplayable = true
 	case needsForm:
 		all := append([]*judge.Reference{referenceOf(rows.InAnyOrder, l.inOrder)}, referencesOf(l.orders)...)

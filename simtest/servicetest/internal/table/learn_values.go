@@ -1,11 +1,10 @@
 package table
 
 // What the references agree on although their canonical states do not show it: the order of an
-// array, the expiry of a key, that a step replaces a masked value, and which numbers in answers are
-// times.
+// array, the expiry of a key, and that a step replaces a masked value or deletes a key.
 
 import (
-	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -64,42 +63,21 @@ func (l *learner) learnRenewals(survey *observed.Observation) {
 	}
 }
 
-// mayWriteTo leaves out the calls that a timer makes.
-func mayWriteTo(c observed.Call, source string) bool {
-	isOpaque := c.Target == "" || c.OnFile != "" // as a script is
-	return c.Period == 0 && (c.IsDurable || c.OnFile != "") && (isOpaque || state.IsTarget(source, c.Target))
-}
-
-// learnTimed finds the numbers in answers that are other ones in the slow survey.
-func (l *learner) learnTimed(survey *observed.Observation) {
-	l.Library.Timed = map[string]bool{}
-	if l.usual() == nil {
-		return
-	}
-	slow := slices.Concat(survey.Steps, survey.Reads)
-	for _, s := range slices.Concat(l.usual().Plain.Steps, l.usual().Plain.Reads) {
-		if i := slices.IndexFunc(slow, func(other observed.Step) bool { return other.Place == s.Place && other.Route == s.Route }); i >= 0 {
-			l.Library.LearnTimed(s, slow[i])
+// learnDeletions finds the steps that delete a key with a TTL.
+func (l *learner) learnDeletions(survey *observed.Observation) {
+	l.Library.Deletions = map[int]map[string]outcome.Deletion{}
+	for i := range l.workload.Outline.Steps {
+		after := survey.After(i)
+		deletions := l.Library.Form.Deletions(outcome.Course{Before: survey.Between[i], After: after, End: after})
+		maps.DeleteFunc(deletions, func(_ string, d outcome.Deletion) bool { return d.Deleted == 0 })
+		if len(deletions) > 0 {
+			l.Library.Deletions[i] = deletions
 		}
 	}
 }
 
-// learnCountdown takes a run that sends a step twice. If the copy is told another number, a later
-// copy shows whether that is the time left, or what the first copy has left, such as a stock.
-func (l *learner) learnCountdown(twice *probe, step int) error {
-	againIn := func(p *probe) observed.Step {
-		s := p.Steps[step]
-		s.Reply = *s.Again
-		return s
-	}
-	if !l.Library.DiffersInNumber(twice.Steps[step], againIn(twice)) {
-		return nil
-	}
-	v := plain
-	v.waits = cmp.Or(l.maxWait, l.test.App.Recovery)
-	later, err := l.probeOnce(twice.scene, v)
-	if err == nil && step < len(later.Steps) && later.Steps[step].Again != nil {
-		l.Library.LearnTimed(againIn(twice), againIn(later))
-	}
-	return err
+// mayWriteTo leaves out the calls that a timer makes.
+func mayWriteTo(c observed.Call, source string) bool {
+	isOpaque := c.Target == "" || c.OnFile != "" // as a script is
+	return c.Period == 0 && (c.IsDurable || c.OnFile != "") && (isOpaque || state.IsTarget(source, c.Target))
 }

@@ -1,0 +1,42 @@
+package judge
+
+// A surplus key with a TTL may be one that a repeat has added, which no run can judge. One that a
+// step should have deleted is a finding.
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
+	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/scene"
+)
+
+// surplusKeys returns the keys that may be spare, and those that should be gone.
+func (l *Library) surplusKeys(got *observed.Observation, id scene.ID) (spare, undeleted outcome.Outcome) {
+	usual := l.Usual(id)
+	hasTTL := slices.ContainsFunc(got.State.Records, func(r state.Record) bool { return r.TTL > 0 })
+	if !hasTTL || len(got.Sent()) != len(usual.Plain.Sent()) {
+		return nil, nil
+	}
+	for _, d := range usual.Form.Leftovers(usual.Before, usual.Ends[0], usual.Form.Apply(got.State)) {
+		if l.isInOrder(got, id) && l.missesDeletion(got, d.Source) {
+			d.Tolerated = ""
+			undeleted = append(undeleted, d.Because("a run without faults deletes that key"))
+		} else {
+			spare = append(spare, d)
+		}
+	}
+	return spare, undeleted
+}
+
+// missesDeletion reports whether a step has found its usual keys in a source, and deleted fewer.
+func (l *Library) missesDeletion(got *observed.Observation, source string) bool {
+	for step, usual := range l.Deletions {
+		own := l.Form.Deletions(outcome.Course{Before: got.Between[step], After: got.After(step), End: got.State})[source]
+		if own.Had >= usual[source].Had && own.Deleted < usual[source].Deleted {
+			return true
+		}
+	}
+	return false
+}
