@@ -142,3 +142,20 @@ func TestFindingSaysThatTheKeyOfACallChanges(t *testing.T) {
 		t.Errorf("a call without a key is told so:\n%s", story)
 	}
 }
+
+func TestRefusedDeletionIsNoSuccessOfAnEarlierStep(t *testing.T) {
+	open := onRedisFlow(func(db *redis.Client, step string) error {
+		if step == "grant" {
+			return do(db, "sadd", "grants", "ann").Err()
+		}
+		if do(db, "del", "grants").Err() != nil {
+			return errRefused
+		}
+		return nil
+	}, "/grant", "/revoke")
+	for _, f := range findingsOf(t, only(faults.LoseCall), open) {
+		if !f.IsMinor {
+			t.Errorf("the finding is important:\n%s", f.Story())
+		}
+	}
+}

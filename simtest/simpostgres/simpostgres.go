@@ -145,6 +145,7 @@ type Database struct {
 	seed     uint64
 	conn     *pgx.Conn // of Exec, Rows and Values
 	schema   schema
+	reading  reading
 	// isNamed says that it keeps no connection, which would hold up DROP DATABASE.
 	isNamed bool
 	// isFirst says that its world has had no other PostgreSQL before it.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -40,6 +41,35 @@ const relationsSQL = `select oid::regclass::text, relkind::text, (select informa
 type schema struct {
 	version     string
 	definitions []string
+}
+
+// reading has the records of a database as they were last read. A run reads its state many times
+// while it waits, and most of that work would be the server's.
+type reading struct {
+	// snapshot is pg_current_snapshot() before that, which changes whenever a write commits.
+	snapshot string
+	records  []state.Record
+}
+
+// read returns records that the caller may change.
+func (r *reading) read(s *schema, query querier) ([]state.Record, error) {
+	now, err := query("select pg_current_snapshot()::text")
+	if err != nil {
+		return nil, err
+	}
+	isLag := func(record state.Record) bool { return record.Kind == state.Lag } // nextval can end it without a commit
+	if now[0][0] != r.snapshot || slices.ContainsFunc(r.records, isLag) {
+		records, err := s.read(query)
+		if err != nil {
+			return nil, err
+		}
+		*r = reading{now[0][0], records}
+	}
+	records := slices.Clone(r.records)
+	for i := range records {
+		records[i].Values = slices.Clone(records[i].Values)
+	}
+	return records, nil
 }
 
 // querier returns the rows of a query whose columns are texts.
@@ -113,7 +143,7 @@ func (db *Database) query(ctx context.Context, sql string) (all [][]string, err 
 
 func (db *Database) list() (records []state.Record, err error) {
 	err = db.try(func(ctx context.Context) error {
-		records, err = db.schema.read(func(sql string) ([][]string, error) { return db.query(ctx, sql) })
+		records, err = db.reading.read(&db.schema, func(sql string) ([][]string, error) { return db.query(ctx, sql) })
 		if err != nil {
 			return err
 		}
