@@ -5,6 +5,7 @@ package origin
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
@@ -66,7 +67,7 @@ func (h harm) mayCountTries(it *item) bool {
 // them, or one to a count, although it skips other work.
 func (t Task) Logs() (sources []string) {
 	isSkipped := func(d outcome.Difference) bool {
-		return d.Kind != outcome.NotReplaced && !slices.Contains(t.Twice.Subjects(), d.Source)
+		return d.Kind != outcome.NotReplaced && !slices.Contains(t.Twice.Subjects(), d.Source) && !slices.Contains(t.IgnoredCounts, d.Source)
 	}
 	for _, d := range t.Twice {
 		isAppended := len(d.Records) > 0 && !d.IsCall && d.Records[0].IsExtra()
@@ -74,5 +75,32 @@ func (t Task) Logs() (sources []string) {
 			sources = append(sources, d.Source)
 		}
 	}
+	return sources
+}
+
+// IgnoredCounts returns Task.IgnoredCounts. It takes the states after one copy and after two.
+func IgnoredCounts(once, twice outcome.Listing, form *outcome.Form, ignored *outcome.Ignored) (sources []string) {
+	if len(ignored.Names()) == 0 {
+		return nil
+	}
+	type field struct{ source, path string }
+	rises := map[field]int{}
+	add := func(listing outcome.Listing, sign int) {
+		for _, r := range listing.Records {
+			for path, value := range outcome.FieldsOf(r) {
+				if count, err := strconv.Atoi(value); err == nil {
+					rises[field{form.SourceOf(r), path}] += sign * count
+				}
+			}
+		}
+	}
+	add(twice, +1)
+	add(once, -1)
+	for f, rise := range rises {
+		if rise == 1 && ignored.Has(f.source+"."+f.path) {
+			sources = append(sources, f.source)
+		}
+	}
+	slices.Sort(sources)
 	return sources
 }

@@ -41,6 +41,9 @@ type Task struct {
 	// both copies.
 	Twice        outcome.Outcome
 	TwiceEffects []Effect
+	// IgnoredCounts has the sources in which the second copy raises a count that the user ignores.
+	// Twice lacks them, although that copy has not skipped their write.
+	IgnoredCounts []string `json:",omitempty"`
 
 	// defiesTransaction says that its handler sends a statement which none can contain.
 	defiesTransaction bool

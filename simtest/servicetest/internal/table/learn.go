@@ -283,6 +283,7 @@ func (t *Table) workOf(survey *observed.Observation, library *judge.Library, ign
 		if twice := library.Usual(id); twice != nil && step < len(twice.Plain.Sent()) {
 			work.Steps[step].TwiceEffects = origin.RunOf(twice.Plain, twice.Plain.Calls, s, t.workload.App.Workers()).Steps[step].Effects
 			work.Steps[step].Twice = library.Judge(twice.Plain, s.References, judge.Control{}).End
+			work.Steps[step].IgnoredCounts = origin.IgnoredCounts(survey.State, twice.Plain.State, library.Form, ignored)
 		}
 	}
 	return work
