@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"errors"
 	"testing"
+	"time"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/redis/go-redis/v9"
@@ -57,6 +58,20 @@ func (r redisClient) Read(table, key string) (string, error) {
 
 func (r redisClient) Raise(key string) error {
 	return r.db.Incr(context.Background(), spellings.Meters+":"+key).Err()
+}
+
+func (r redisClient) Keep(table, key, value string) error {
+	return r.db.Set(context.Background(), table+":"+key, value, 24*time.Hour).Err()
+}
+
+func (r redisClient) Delete(table, key string) error {
+	return r.db.Del(context.Background(), table+":"+key).Err()
+}
+
+func (r redisClient) ReadThrough(table, key string) (string, error) {
+	const script = `if redis.call('exists', KEYS[1]) == 0 then redis.call('set', KEYS[1], redis.call('get', KEYS[2]), 'ex', 86400) end
+		return redis.call('get', KEYS[1])`
+	return r.db.Eval(context.Background(), script, []string{spellings.Cache + ":" + key, table + ":" + key}).Text()
 }
 
 const commitScript = `

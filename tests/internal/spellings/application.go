@@ -17,6 +17,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -28,6 +29,8 @@ type application struct {
 	Draw
 	bug     bug
 	isFixed bool
+	// ignored has the names that the result of the fixed form has advised to ignore.
+	ignored []string
 	// disk is that of one run.
 	disk simtest.Disk
 }
@@ -73,6 +76,10 @@ func (a application) service(w *simtest.World, store Store) servicetest.Service 
 		Recovery: 80 * time.Second, // MongoDB ends the transaction of a dead client after a minute
 		Hosts:    []string{bank}, IdempotencyKeys: map[string]string{bank: keyHeader},
 		ReadOnlyFailover: a.bug.keepsReaders,
+		Ignore:           a.ignored,
+	}
+	if a.bug.read != nil {
+		s.Caches = []string{Cache + ":*"}
 	}
 	if a.Refusal == byFinalConflict {
 		s.Final = []int{http.StatusConflict}
@@ -113,7 +120,12 @@ func accepted(answer *http.Response, err error) error {
 }
 
 func (a application) flow(ctx context.Context, client *http.Client) error {
-	for _, asked := range a.requests() {
+	requests := a.requests()
+	if a.bug.read != nil {
+		read := []servicetest.Request{{Method: http.MethodGet, URL: "http://api/thing", Header: http.Header{}}}
+		requests = slices.Concat(read, requests, read)
+	}
+	for _, asked := range requests {
 		r, err := http.NewRequestWithContext(ctx, asked.Method, asked.URL, strings.NewReader(asked.Body))
 		if err != nil {
 			return err
@@ -231,8 +243,17 @@ func (a application) routes(client Client) http.Handler {
 			out.WriteHeader(http.StatusInternalServerError)
 		}
 	})
+	mux.HandleFunc("GET /thing", func(out http.ResponseWriter, _ *http.Request) {
+		value, err := a.bug.read(&call{Client: client, thing: keys[a.Keys][1]})
+		if err != nil {
+			out.WriteHeader(http.StatusInternalServerError)
+		}
+		io.WriteString(out, jsonOf(map[string]string{"value": value}))
+	})
+	var requests atomic.Int64
 	mux.HandleFunc("POST /take", func(out http.ResponseWriter, r *http.Request) {
 		began := time.Now()
+		requests.Add(1)
 		err := a.serve(client, out, r)
 		if err != nil && !errors.Is(err, errRefused) {
 			if a.isFixed && a.bug.keepsReaders {
@@ -241,7 +262,7 @@ func (a application) routes(client Client) http.Handler {
 			out.WriteHeader(http.StatusInternalServerError)
 			return
 		}
-		a.answer(out, r, err == nil, time.Since(began))
+		a.answer(out, r, err == nil, time.Since(began), requests.Load())
 	})
 	return mux
 }
@@ -290,7 +311,7 @@ func (a application) serve(client Client, out http.ResponseWriter, r *http.Reque
 	return a.bug.serve(&call{client, a.Draw, r, out, a.disk, a.isFixed, values["user"], values[a.bug.thing], values["event"], jsonOf(values)})
 }
 
-func (a application) answer(out http.ResponseWriter, r *http.Request, isAccepted bool, took time.Duration) {
+func (a application) answer(out http.ResponseWriter, r *http.Request, isAccepted bool, took time.Duration, requests int64) {
 	result := "thanks"
 	if !isAccepted {
 		result = "sorry"
@@ -300,6 +321,8 @@ func (a application) answer(out http.ResponseWriter, r *http.Request, isAccepted
 	if a.Extra == varyingAnswer {
 		object["trace"] = rand.Text()[:10+mathrand.IntN(16)]
 		object["took"] = took.Truncate(time.Millisecond).String()
+		object["micros"] = fmt.Sprint(took.Microseconds())
+		object["requests"] = fmt.Sprint(requests)
 		page += fmt.Sprintf("<footer>trace %s took %s</footer>", object["trace"], object["took"])
 	}
 	switch {

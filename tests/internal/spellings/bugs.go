@@ -35,6 +35,8 @@ type bug struct {
 	isUnordered bool
 	// isUpload puts a document into the body, and the values into the query.
 	isUpload bool
+	// read, if set, serves a GET that the flow sends before and after its steps. It uses Cache.
+	read func(*call) (string, error)
 	// poll, if set, runs in the background.
 	poll func(*call)
 	// start, if set, runs at each start of the process.
@@ -48,7 +50,7 @@ type bug struct {
 	isMinor bool
 }
 
-func allBugs() []bug { return slices.Concat(bugs, bugsOfAborts, bugsOfFailures) }
+func allBugs() []bug { return slices.Concat(bugs, bugsOfAborts, bugsOfFailures, bugsOfExpiry) }
 
 func (b bug) fits(store string) bool { return b.stores == nil || slices.Contains(b.stores, store) }
 

@@ -56,10 +56,10 @@ func (b block) field(label string) string {
 	return strings.TrimSpace(line)
 }
 
-//go:embed bugs.go aborts.go failures.go
+//go:embed bugs.go aborts.go expiring.go failures.go
 var sourceOfBugs embed.FS
 
-var lineOfBugs = regexp.MustCompile(`\b((?:bugs|aborts|failures)\.go):(\d+)`)
+var lineOfBugs = regexp.MustCompile(`\b((?:bugs|aborts|expiring|failures)\.go):(\d+)`)
 
 // code returns the source of each line of the handlers that the block names.
 func (b block) code() (text string) {

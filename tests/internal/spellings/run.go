@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -23,8 +24,9 @@ type Stores map[string]Store
 
 // Run requires that the faulty form of each draw has its bug as the first finding, with the right
 // class and line. The fixed form must have no important finding, and the finding's command must
-// tell the two apart. It takes the likely runs of one draw for each bug. As a slow test it takes
-// the whole tables of draws that cover all pairs.
+// tell the two apart. The lines that the fixed form is advised to add must not hide the bug. It
+// takes the likely runs of one draw for each bug. As a slow test it takes the whole tables of draws
+// that cover all pairs.
 func Run(t *testing.T, stores Stores, options simtest.Options) {
 	t.Setenv("FENCEPOST_FRESH_REPLAY", "off")
 	names := slices.Sorted(maps.Keys(stores))
@@ -45,8 +47,12 @@ func Run(t *testing.T, stores Stores, options simtest.Options) {
 		if t.Run(d.String()+",faulty", func(t *testing.T) { first = d.wantBug(t, store, options) }) {
 			found++
 		}
-		if t.Run(d.String()+",fixed", func(t *testing.T) { d.wantNoBug(t, store, options) }) {
+		var advised []string
+		if t.Run(d.String()+",fixed", func(t *testing.T) { advised = d.wantNoBug(t, store, options) }) {
 			spared++
+		}
+		if len(advised) > 0 {
+			t.Run(d.String()+",advised", func(t *testing.T) { d.wantBugDespite(t, store, options, advised) })
 		}
 		if first != "" && t.Run(d.String()+",command", func(t *testing.T) { d.wantFixSeen(t, store, options, first) }) {
 			told++
@@ -89,8 +95,25 @@ func (d Draw) wantFixSeen(t *testing.T, store Store, options simtest.Options, fi
 	}
 }
 
-func (d Draw) wantNoBug(t *testing.T, store Store, options simtest.Options) {
-	findings := d.form(true).findings(t, store, options)
+// wantBugDespite takes the names that the fixed form was advised to ignore.
+func (d Draw) wantBugDespite(t *testing.T, store Store, options simtest.Options, advised []string) {
+	faulty := d.form(false)
+	faulty.ignored = advised
+	findings := faulty.explore(t, store, options).CrashTable.Findings
+	if !slices.ContainsFunc(findings, func(f simtest.CrashFinding) bool { return f.Severity == faulty.bug.class }) {
+		t.Errorf("ignoring %q hides the bug:\n%s", advised, describe(findings))
+	}
+}
+
+var advice = regexp.MustCompile(`cannot be compared, so a bug in it would pass: (.*?)\. -v says`)
+
+// wantNoBug returns the names that the result advises to ignore.
+func (d Draw) wantNoBug(t *testing.T, store Store, options simtest.Options) (advised []string) {
+	report := d.form(true).explore(t, store, options)
+	if names := advice.FindStringSubmatch(strings.Join(report.Reasons, "\n")); names != nil {
+		advised = strings.Split(names[1], ", ")
+	}
+	findings := report.CrashTable.Findings
 	if len(findings) > 0 && !findings[0].IsMinor {
 		t.Errorf("it has an important finding:\n%s", describe(findings))
 	}
@@ -98,9 +121,10 @@ func (d Draw) wantNoBug(t *testing.T, store Store, options simtest.Options) {
 	if d.bug().isMinor && slices.ContainsFunc(findings, isTheBug) {
 		t.Errorf("it has the finding of the faulty form:\n%s", describe(findings))
 	}
+	return advised
 }
 
-func (a application) findings(t *testing.T, store Store, options simtest.Options) []simtest.CrashFinding {
+func (a application) explore(t *testing.T, store Store, options simtest.Options) *simtest.Report {
 	report, err := servicetest.Explore(options, func(w *simtest.World) servicetest.Service { return a.service(w, store) })
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +137,7 @@ func (a application) findings(t *testing.T, store Store, options simtest.Options
 	for _, f := range findings {
 		t.Logf("%s (%s): %q", f.Name, f.Severity, f.Harms)
 	}
-	return findings
+	return report
 }
 
 func describe(findings []simtest.CrashFinding) (text string) {
