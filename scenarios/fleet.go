@@ -121,6 +121,11 @@ func (p Process) hasTransactions() bool {
 
 // run is the main function of a process.
 func (f *fleet) run(ctx context.Context, p *sim.Process, n *node) error {
+	// Nobody restarts a process whose shutdown is due.
+	isDue := func(s Step) bool { return s.Do == Close && s.At <= f.world.Now() }
+	if n.hasBegun && len(n.Subscriptions) > 0 && slices.ContainsFunc(n.Steps, isDue) {
+		n.isClosed, n.next = true, len(n.Steps)
+	}
 	if n.isClosed {
 		return nil
 	}
@@ -181,7 +186,7 @@ func (n *node) waitUntil(ctx context.Context, p *sim.Process, at time.Duration) 
 // hurried says which steps each action of a plan brings forward.
 var hurried = map[faults.Kind][]Verb{
 	faults.Publish: {Publish, PublishAll}, faults.Subscribe: {Resubscribe}, faults.Unsubscribe: {Resubscribe},
-	faults.Close: {Close}, faults.PauseTopic: {Pause, Resume, Remove}, faults.SkipEvent: {Skip, Dismiss, DismissAll},
+	faults.Close: {Close}, faults.PauseTopic: {Pause, Resume}, faults.SkipEvent: {Skip, Dismiss, DismissAll},
 	faults.RetryEvents: {Retry, RetryAll},
 }
 

@@ -54,6 +54,12 @@ type Step struct {
 	// Nth that the database has in the scope: of the failed ones, or for "pending" of those.
 	State operate.State
 	Nth   int
+	// Fenced makes Retry name the attempt that the operator sees.
+	Fenced bool
+	// ErrorContains and OrderingKey narrow RetryAll and DismissAll.
+	ErrorContains, OrderingKey string
+	// Again repeats the very same call after that time, as a script does that has lost its answer.
+	Again time.Duration
 	// DryRun only asks what the action would do.
 	DryRun bool
 	// Transaction puts the step into a transaction that stays open this long afterwards, and then
@@ -114,7 +120,19 @@ func (f *fleet) take(ctx context.Context, n *node, s Step) error {
 	case PublishAll:
 		return f.try(ctx, n, s, func(ctx context.Context) error { return f.publish(ctx, n, s, s.messages()...) })
 	}
-	return f.try(ctx, n, s, func(ctx context.Context) error { return f.operate(ctx, n, s) })
+	ref, found := f.target(s)
+	if !found {
+		return nil
+	}
+	act := func(ctx context.Context) error { return f.operate(ctx, n, s, ref) }
+	if err := f.try(ctx, n, s, act); err != nil || s.Again == 0 {
+		return err
+	}
+	n.waitUntil(ctx, n.process, f.world.Now()+s.Again)
+	if ctx.Err() != nil || f.core.IsClosing() {
+		return nil
+	}
+	return f.try(ctx, n, s, act)
 }
 
 var errAborts = errors.New("the workload aborts its transaction")
@@ -178,32 +196,29 @@ func (f *fleet) publish(ctx context.Context, n *node, s Step, messages ...Messag
 	return err
 }
 
-func (f *fleet) operate(ctx context.Context, n *node, s Step) error {
+func (f *fleet) operate(ctx context.Context, n *node, s Step, ref operate.Ref) error {
 	client, err := operate.New(operate.Options{Store: n.store, Host: f.hostOf(n.process), CollectionPrefix: f.Prefix})
 	if err != nil {
 		return err
 	}
 	scope, request := operate.Scope{Group: s.Group, Topic: s.Topic}, onCall
 	request.DryRun = s.DryRun
-	var ref operate.Ref
-	if s.Do == Retry || s.Do == Skip || s.Do == Dismiss {
-		ref = f.target(s)
-		if ref.EventID == "" {
-			return nil
-		}
-	}
-	f.remark(protocol.AsksToOperate, protocol.Operating{Group: s.Group, Topic: s.Topic, DryRun: s.DryRun})
+	filter := operate.Filter{Scope: scope, State: s.State, ErrorContains: s.ErrorContains, OrderingKey: s.OrderingKey}
+	f.remark(protocol.AsksToOperate, protocol.Operating{
+		Group: s.Group, Topic: s.Topic, DryRun: s.DryRun, EventID: ref.EventID, Attempt: ref.Attempt,
+		ErrorContains: s.ErrorContains, OrderingKey: s.OrderingKey,
+	})
 	switch s.Do {
 	case Retry:
 		_, err = client.Retry(ctx, ref, request)
 	case RetryAll:
-		_, err = client.RetryAll(ctx, operate.Filter{Scope: scope, State: s.State}, request)
+		_, err = client.RetryAll(ctx, filter, request)
 	case Skip:
 		_, err = client.Skip(ctx, ref, request)
 	case Dismiss:
 		_, err = client.Dismiss(ctx, ref, request)
 	case DismissAll:
-		_, err = client.DismissAll(ctx, operate.Filter{Scope: scope}, request)
+		_, err = client.DismissAll(ctx, filter, request)
 	case Pause:
 		_, err = client.Pause(ctx, scope, request)
 	case Resume:
@@ -217,18 +232,29 @@ func (f *fleet) operate(ctx context.Context, n *node, s Step) error {
 	return err
 }
 
-// target returns the delivery on which an action is taken, or the zero Ref if there is none.
-func (f *fleet) target(s Step) operate.Ref {
+// target returns the delivery on which an action is taken, or false if it needs one and has none.
+func (f *fleet) target(s Step) (operate.Ref, bool) {
+	if s.Do != Retry && s.Do != Skip && s.Do != Dismiss {
+		return operate.Ref{}, true
+	}
+	prefix := cmp.Or(f.Prefix, defaultPrefix)
 	status := "error"
 	if s.State == operate.Pending {
 		status = "pending"
 	}
-	matches := slices.DeleteFunc(slices.Clone(f.world.Documents(cmp.Or(f.Prefix, defaultPrefix)+".deliveries")), func(d bson.D) bool {
+	matches := slices.DeleteFunc(slices.Clone(f.world.Documents(prefix+".deliveries")), func(d bson.D) bool {
 		isInScope := document.Text(d, "consumerGroup") == s.Group && document.Text(d, "topic") == s.Topic
 		return !isInScope || document.Text(d, "status") != status
 	})
 	if len(matches) == 0 {
-		return operate.Ref{}
+		return operate.Ref{}, false
 	}
-	return operate.Ref{Group: s.Group, EventID: document.Text(matches[max(0, s.Nth)%len(matches)], "eventId")}
+	delivery := matches[max(0, s.Nth)%len(matches)]
+	ref := operate.Ref{Group: s.Group, EventID: document.Text(delivery, "eventId")}
+	for _, attempt := range f.world.Documents(prefix + ".history") {
+		if number, ok := document.Get(attempt, "attempt").(int32); ok && s.Fenced && document.Text(attempt, "deliveryId") == document.Text(delivery, "_id") {
+			ref.Attempt = max(ref.Attempt, int(number))
+		}
+	}
+	return ref, true
 }

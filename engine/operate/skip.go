@@ -40,10 +40,12 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (Result, er
 		}
 		r, err := c.fencedAt(d, request).skip(ctx, s, d, ref, request)
 		switch {
-		case store.IsDuplicateKey(err): // it has just become the head of its key
-		case request.IfItFails && errors.Is(err, errAttemptChanged) && races < maxSkipRaces:
+		// With a duplicate key, it has just become the head of its key. While replication lags, no
+		// read shows that attempt, so later tries pause.
+		case store.IsDuplicateKey(err) && races == 0,
+			request.IfItFails && errors.Is(err, errAttemptChanged) && races < maxSkipRaces:
 			races++
-		case request.IfItFails && errors.Is(err, ErrRefused) && d.isFollowedUpSoon(s):
+		case store.IsDuplicateKey(err), request.IfItFails && errors.Is(err, ErrRefused) && d.isFollowedUpSoon(s):
 			c.host.Enter(func() { err = c.host.Sleep(ctx, skipPause) })
 			if err != nil {
 				return Result{}, err

@@ -8,11 +8,12 @@ import "time"
 
 // The texts of those remarks.
 const (
-	AsksToOpen      = "opens an engine with" // Opening
-	AsksToSubscribe = "subscribes with"      // Subscribing
-	AsksToPublish   = "publishes"            // Publishing
-	HasScheduled    = "has scheduled"        // Scheduled; after the call has returned nil
-	AsksToOperate   = "operates on"          // Operating
+	AsksToOpen      = "opens an engine with"              // Opening
+	AsksToSubscribe = "subscribes with"                   // Subscribing
+	AsksToPublish   = "publishes"                         // Publishing
+	HasScheduled    = "has scheduled"                     // Scheduled; after the call has returned nil
+	IsSlow          = "takes long for the data of a tick" // Slow
+	AsksToOperate   = "operates on"                       // Operating
 )
 
 // Opening is a call of Open. Options is engine.Options, whose package imports this one.
@@ -40,7 +41,13 @@ type Message struct {
 type Operating struct {
 	Group, Topic string
 	DryRun       bool `json:",omitempty"`
+	// The fields of the action's Ref and Filter, if it has them.
+	EventID, ErrorContains, OrderingKey string `json:",omitempty"`
+	Attempt                             int    `json:",omitempty"`
 }
+
+// Slow is a call of a job's function for the data. Its times are virtual.
+type Slow struct{ Tick, Until time.Duration }
 
 // Scheduled is a periodic job, which its process stops at a virtual time.
 type Scheduled struct {

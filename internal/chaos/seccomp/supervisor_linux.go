@@ -71,7 +71,7 @@ func Start(command *exec.Cmd, rules []Rule, start func() error) (*Supervisor, er
 	}
 	listener, process, err := receiveListener(pair[0])
 	if err != nil {
-		_, _ = command.Process.Wait() // the launcher exits
+		_ = command.Wait() // the launcher exits, or its context has killed it
 		return nil, err
 	}
 	s := &Supervisor{Process: process, rules: rules, listener: listener}

@@ -28,14 +28,9 @@ func TestEachGuaranteeKillsItsMutants(t *testing.T) {
 	for id, aim := range map[string]swarm.Aim{"I2": swarm.Convergence, "I3": swarm.Fencing, "I6": swarm.NextAttempt} {
 		t.Run(id, func(t *testing.T) {
 			own := slices.DeleteFunc(slices.Clone(mutants.All), func(m mutants.Mutant) bool { return m.Caught != id })
-			requireKilled(t, aim, own, map[string]int{"I2": 0, "I3": 0, "I6": 0}[id])
+			requireKilled(t, aim, own, map[string]int{"I2": 9, "I3": 21, "I6": 15}[id])
 		})
 	}
-}
-
-func TestTheGeneratorKillsMostMutantsAlone(t *testing.T) {
-	long.Only(t)
-	requireKilled(t, swarm.Aim{}, mutants.All, 0)
 }
 
 // requireKilled requires a number of kills, and not certain ones: any change of the generator

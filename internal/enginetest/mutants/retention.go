@@ -67,7 +67,7 @@ var ofRetention = []Mutant{
 	}),
 	waiting("a topic without a group", Mutant{
 		Name: "event-without-group-collected", What: "the collector deletes an event that no group has had", Caught: "I1",
-		Source: []Rewrite{{`> 0, awaitsGroup:`, `> 0, awaitsGroup && false:`}},
+		Source: []Rewrite{{`> 0, awaitsGroup,`, `> 0, awaitsGroup && false,`}},
 	}),
 	{
 		Name: "group-retention-ignored", What: "an event goes by its publisher's retention, although a group has a longer one",

@@ -6,6 +6,7 @@ package swarm
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
@@ -37,10 +38,36 @@ func (d *draw) drawPlan() faults.Plan {
 		d.place(&fault)
 		plan.Faults = append(plan.Faults, fault)
 	})
+	if d.random.IntN(3) == 0 && d.has("an orphaned event") {
+		d.each(1, "orphan", func(int) { plan.Faults = append(plan.Faults, d.orphan()...) })
+	}
+	// Errors of the clock add up, and the invariants allow a date to be wrong by ten minutes.
+	setBack := 0
+	plan.Faults = slices.DeleteFunc(plan.Faults, func(f faults.Fault) bool {
+		if f.Kind == faults.ClockBack {
+			setBack++
+		}
+		return f.Kind == faults.ClockBack && setBack > 2
+	})
 	if len(d.aim.Kinds) > 0 {
 		d.each(oneOf(d, 2, 3, 5), "aimed fault", func(int) { plan.Faults = append(plan.Faults, d.aimedFault()) })
 	}
 	return plan
+}
+
+// orphan returns the faults that leave an event to the audit: it becomes visible late, its
+// publisher dies, and nobody is notified. Three such faults would hardly meet by chance.
+func (d *draw) orphan() []faults.Fault {
+	audited := protocol.AuditWindow + protocol.AuditInterval + 4*d.lease + 2*d.poll
+	d.workload.StayFor = max(d.workload.StayFor, audited)
+	d.workload.CloseAt += audited
+	late := faults.Fault{
+		Kind: faults.VisibilityGap, Process: faults.AnyProcess, Point: string(protocol.Publish), Position: faults.Before,
+		Occurrence: oneOf(d, 1, 2, 3, 4), Span: oneOf(d, 30*time.Second, 100*time.Second),
+	}
+	dies := late
+	dies.Kind, dies.Occurrence, dies.Span = faults.Crash, late.Occurrence+1, d.unit // before its next try
+	return []faults.Fault{late, dies, {Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}}
 }
 
 // commonKinds are the faults that production meets most. Each run has one of them on.

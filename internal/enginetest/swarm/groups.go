@@ -3,6 +3,7 @@ package swarm
 // The lives of groups: their replicas start, leave, are deployed anew, and are taken over.
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -157,8 +158,9 @@ func (d *draw) deploy(r release, label string, from, until time.Duration) {
 // drawComingAndGoing lets a replica leave for a while. A spare one may also start late, or close.
 func (d *draw) drawComingAndGoing(p *scenarios.Process, isSpare bool, until time.Duration) {
 	if isSpare {
+		latest := cmp.Or(until, d.workload.CloseAt)
 		vary(d, "a late replica", &p.From, p.From+d.moment())
-		vary(d, "Close", &until, p.From+d.moment()+time.Millisecond)
+		vary(d, "Close", &until, min(latest, p.From+d.moment()+time.Millisecond))
 	}
 	if d.has("Unsubscribe") {
 		p.Steps = append(p.Steps, scenarios.Step{At: p.From + d.moment(), Do: scenarios.Resubscribe, Span: oneOf(d, 0, d.unit, d.lease)})

@@ -3,6 +3,8 @@ package swarm
 // What operators do. Remove and the rollback of a takeover belong to a group's life, in groups.go.
 
 import (
+	"time"
+
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -34,8 +36,16 @@ func (d *draw) action() []scenarios.Step {
 	d.used[string(s.Do)] = true
 	s.DryRun = d.random.IntN(10) == 0
 	d.drawTransaction(&s)
+	if s.Do == scenarios.RetryAll || s.Do == scenarios.DismissAll {
+		vary(d, "filters", &s.ErrorContains, "", "DECLINED", "worker_lost", "no such error")
+		vary(d, "filters", &s.OrderingKey, "", "ada", "bob")
+	}
+	if s.Do != scenarios.Pause {
+		vary(d, "repeated actions", &s.Again, time.Millisecond, d.unit, 3*d.unit)
+	}
 	switch s.Do {
 	case scenarios.Retry:
+		s.Fenced = d.random.IntN(3) > 0
 		s.State = oneOf(d, operate.Failed, operate.Failed, operate.Pending)
 	case scenarios.Skip:
 		s.State = operate.Pending

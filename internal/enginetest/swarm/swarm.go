@@ -59,7 +59,8 @@ func (a Aim) DrawWithFeatures(s explore.Source) (explore.Case, []string) {
 	d.drawGroups()
 	d.drawTraffic()
 	d.drawOperators()
-	return explore.Case{Workload: d.workload, Plan: d.drawPlan(), Seed: seed}, slices.Sorted(maps.Keys(d.used))
+	plan := d.drawPlan()
+	return explore.Case{Workload: d.workload, Plan: plan, Seed: seed}, slices.Sorted(maps.Keys(d.used))
 }
 
 // draw is a case in the making.

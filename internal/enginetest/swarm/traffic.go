@@ -132,5 +132,9 @@ func (d *draw) job() scenarios.Job {
 		j.Options.Every = 0
 		j.Options.Cron = fmt.Sprintf("*/%d * * * *", j.Every/time.Minute)
 	}
+	vary(d, "a slow tick", &j.SlowFor, j.Every/2, j.Every*3/2, j.Every*5/2)
+	if j.SlowFor > 0 {
+		j.SlowTick = oneOf(d, 1, 2)
+	}
 	return j
 }

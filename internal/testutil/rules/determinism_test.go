@@ -67,9 +67,15 @@ var exceptions = map[string]string{
 	"engine/internal/attempt locked: use of sync.Lock":   "the same",
 	"engine/internal/attempt locked: use of sync.Unlock": "the same",
 
-	"engine/internal/payload decodeByNames: map range":          "fills a set",
-	"engine/internal/payload decodeByNames: use of maps.Values": "only for a test of membership",
-	"properties/internal/invariant driftOver: map range":        "takes the maximum",
+	"engine/internal/payload var: use of sync.Map":            "caches what a type declares, which is the same in every run",
+	"engine/internal/payload type: use of sync.Map":           "the same",
+	"engine/internal/payload New: use of sync.Map":            "the same",
+	"engine/internal/payload cached: use of sync.Map":         "the same",
+	"engine/internal/payload cached: use of sync.Load":        "the same",
+	"engine/internal/payload cached: use of sync.LoadOrStore": "the same",
+
+	"scenarios isFinished: map range":                    "checks that every entry holds",
+	"properties/internal/invariant driftOver: map range": "takes the maximum",
 
 	"internal/core/journal var: use of sync.Pool":                  "every pooled event is written before it is read",
 	"internal/core/journal memory: use of sync.Get":                "the same",

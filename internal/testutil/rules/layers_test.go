@@ -16,7 +16,7 @@ import (
 // layers lists the top-level folders, highest first. A package imports its own layer or lower ones.
 var layers = [][]string{
 	{"cmd", "examples", "tests", module},
-	{"internal/testutil", "internal/enginetest/searchtest"},
+	{"internal/testutil", "internal/enginetest/searchtest", "internal/enginetest/commandmutants"},
 	{"internal/chaos"},
 	{"simtest", "mongotest"},
 	{"reports"},
@@ -212,7 +212,9 @@ func TestTidyingNeedsOnlyPackagesThatOldVersionsHave(t *testing.T) {
 		"go.opentelemetry.io/otel/propagation", "go.opentelemetry.io/otel/trace",
 		"google.golang.org/genproto/googleapis/rpc/status", "google.golang.org/grpc/codes", "google.golang.org/grpc/status",
 		"google.golang.org/grpc", "google.golang.org/grpc/test/bufconn", "google.golang.org/protobuf/proto",
-		// These two are imported by proto.
+		// These are in every version that has proto.
+		"google.golang.org/protobuf/reflect/protoregistry", "google.golang.org/protobuf/runtime/protoiface",
+		"google.golang.org/protobuf/runtime/protoimpl",
 		"google.golang.org/protobuf/reflect/protoreflect", "google.golang.org/protobuf/encoding/protowire",
 	}
 	const name = `{{if and .Module .Module.Main}}{{.ImportPath}}{{end}}`

@@ -85,15 +85,22 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 // holdsItsKey matches a guard's warning of a function that does not return.
 var holdsItsKey = regexp.MustCompile(`the function of \S+ has run for (\S+), and holds its key`)
 
-// isTrueWarning reports whether a guard has only described the user's handlers: one has really run
-// for that long, or another handler of the event runs or has just ended while this one waits.
+// isTrueWarning reports whether an error only describes what the user has done: a handler has
+// run for that long, another handler of the event runs or has just ended while this one waits, or
+// an operator has removed a group whose replica still runs.
 func isTrueWarning(s *State, report *journal.Event) bool {
 	text := report.Data.(*journal.Problem).Error
+	if strings.Contains(text, "was deleted; it is stored again") {
+		return slices.ContainsFunc(s.Subscriptions, func(sub *Subscription) bool { return sub.removed && strings.Contains(text, sub.Group+" ") })
+	}
 	if match := holdsItsKey.FindStringSubmatch(text); match != nil {
 		span, err := time.ParseDuration(match[1])
 		return err == nil && slices.ContainsFunc(s.unendedHandlers, func(h *Handler) bool {
 			return h.Process == report.Process && s.Now-h.Started >= span-s.driftOver(span)
 		})
+	}
+	if waitsForClaim.MatchString(text) && strings.Contains(text, "is already in use") { // two transactions create a collection
+		return len(s.Handlers) > 1
 	}
 	running := 0
 	if waitsForClaim.MatchString(text) {
@@ -223,7 +230,10 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 		}
 		// A worker that gives up was cancelled, which checkCause has judged. The lease's date may
 		// be from a clock that was ahead.
-		if !gaveUp && s.Life(holder.Process) == holder.Life &&
+		// Nobody is left to release a late claim that lands after its engine has closed.
+		hadClosed := s.disturbedUntil(holder.Process) > 0 &&
+			slices.ContainsFunc(s.enginesOf(holder.Process), func(e *Engine) bool { return e.until > 0 && e.until < attempt.StartedAt })
+		if !gaveUp && !hadClosed && s.Life(holder.Process) == holder.Life &&
 			!leaseLossExcused(s, holder.Process, s.Attempt.Before.LockedUntil-s.setBack) {
 			s.Violate("expected attempt %d of delivery %s to keep its lease; "+
 				"saw worker_lost, though the faults of %s cannot cost a lease",

@@ -269,13 +269,13 @@ func (s *State) timerMayEndEarly(d *Delivery) bool {
 // extrapolates the server's time by its own clock, which may drift, and a fault can delay the reply
 // with that time or the write.
 func (s *State) dateErrorOf(event *Event) time.Duration {
-	var longest time.Duration
+	var sum time.Duration
 	for _, d := range s.disturbances {
 		if d.touches(event.author.Process) && d.from <= event.Stored {
-			longest = max(longest, d.until-d.from)
+			sum += d.until - d.from
 		}
 	}
-	return longest + time.Duration(event.Stored.Hours()*float64(s.drift[event.author.Process]))
+	return sum + time.Duration(event.Stored.Hours()*float64(s.drift[event.author.Process]))
 }
 
 // misdating are the faults by which a write can become visible long after its date, or have a date

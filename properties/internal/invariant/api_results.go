@@ -247,7 +247,9 @@ func (a *apiResultsChecker) Finish(s *State) {
 		if subscription == nil || event == nil || !subscription.latest || subscription.sharesStart || event.First != event.Position && !s.inTransaction[event.ID] {
 			continue
 		}
-		if began := a.began[groupTopic{delivery.Group, delivery.Topic}]; event.Stored < began {
+		began := a.began[groupTopic{delivery.Group, delivery.Topic}]
+		mayBeFirst := subscription.byDefault && subscription.created-began > time.Minute // before its Subscribe was held up
+		if event.Stored < began && !mayBeFirst {
 			s.Violate("expected group %s, which started at %v with the latest of topic %s, to get nothing older; "+
 				"saw event %s, stored at %v",
 				delivery.Group, began, delivery.Topic, event.ID, event.Stored)

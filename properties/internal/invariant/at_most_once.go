@@ -39,7 +39,7 @@ func (atMostOnceChecker) Observe(s *State, event *journal.Event) {
 
 func checkStartInReplacedGroups(s *State, started *Handler) {
 	for earlier := range s.awaitedHandlers(started) {
-		isRepeated := earlier.EventID == started.EventID && s.knownToSuccessors(earlier.DeliveryID)
+		isRepeated := earlier.EventID == started.EventID && !s.isReborn(earlier.EventID, earlier.Started) && s.knownToSuccessors(earlier.DeliveryID)
 		if isRepeated && s.SubscriptionOf(earlier.Group, earlier.Topic).AtMostOnce {
 			s.checked()
 			s.Violate("expected the handler for event %s to start at most once; saw it start in group %s and in its successor %s",

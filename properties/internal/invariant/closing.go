@@ -2,6 +2,7 @@ package invariant
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
@@ -22,7 +23,7 @@ var closing = Property{
 	New: func() Checker {
 		return &closingChecker{
 			requests: map[int]closeRequest{}, told: map[*Engine]time.Duration{},
-			left: map[subscriber]time.Duration{}, idleSince: map[int]time.Duration{},
+			left: map[subscriber]time.Duration{}, idleSince: map[int]time.Duration{}, slowUntil: map[int]time.Duration{},
 		}
 	},
 }
@@ -36,6 +37,7 @@ type closingChecker struct {
 	timedOut  []int                        // processes whose Close timed out, and that will exit
 	left      map[subscriber]time.Duration // when a process unsubscribed
 	idleSince map[int]time.Duration        // since when a process has been idle
+	slowUntil map[int]time.Duration        // by process: until when a job makes its data
 }
 
 // maxIdleClose is how long Close may take when no handler runs.
@@ -107,6 +109,10 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 		d.idleSince[event.Process] = event.Time
 	case journal.HandlerEnded:
 		d.idleSince[event.Process] = event.Time
+	case journal.Remarked:
+		if remark := event.Data.(*journal.Remark); remark.Text == protocol.IsSlow { // Close waits for the user's code
+			d.slowUntil[event.Process] = decode[protocol.Slow](remark).Until
+		}
 	case journal.HandlerStarted:
 		d.checkNotClosed(s, event.Process, "a handler start")
 		d.checkNoNewWork(s, event.Process, event.Data.(*journal.Attempt))
@@ -115,7 +121,9 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 		if point == "redis.complete" { // a guard is still storing an outcome in Redis
 			d.idleSince[event.Process] = event.Time
 		}
-		d.checkNotClosed(s, event.Process, point)
+		if !strings.HasPrefix(point, "driver.") { // which is the user's own transaction
+			d.checkNotClosed(s, event.Process, point)
+		}
 	case journal.Applied:
 		if s.unblocked {
 			d.idleSince[event.Process] = event.Time
@@ -170,7 +178,7 @@ func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 			!s.closingTasks[h.Task]
 	}):
 		s.Violate("expected an error from Close in %s, which cancelled a handler; saw none", name)
-	case problem == "" && d.knowsCall(s, event.Process) && s.earliest(event.Time) > max(request.since, d.idleSince[event.Process])+maxIdleClose && !slow:
+	case problem == "" && d.knowsCall(s, event.Process) && s.earliest(event.Time) > max(request.since, d.idleSince[event.Process], d.slowUntil[event.Process])+maxIdleClose && !slow:
 		s.Violate("expected %s to close promptly after the request at %v; saw it idle since %v",
 			name, request.since, d.idleSince[event.Process])
 	case problem == "":

@@ -87,6 +87,8 @@ type Subscription struct {
 	paused         bool
 	pauseChanged   time.Duration // when it was last paused or resumed
 	gone           bool          // deleted by an operator, and not yet recreated
+	createdAt      time.Duration // as recorded, which is earlier if the write has waited for replication
+	removing       bool          // Remove has begun, so it is owed nothing any more
 	removed        bool          // that deletion was by Remove, and not by hand
 	recreated      recreation
 	audit          audit
@@ -112,10 +114,11 @@ type Policy struct {
 // policies lists the policies that the process may apply now. That includes the previous one if the
 // process may have read it before it was replaced.
 func (s *State) policies(subscription *Subscription, process int) []Policy {
+	all := []Policy{subscription.Policy}
 	if subscription.former != (Policy{}) &&
 		(s.Now == subscription.replaced || s.mayActLate(process, subscription.replaced) ||
 			s.faultedSince(process, max(subscription.replaced, s.Now-s.longestLease()))) {
-		return []Policy{subscription.Policy, subscription.former}
+		all = append(all, subscription.former)
 	}
 	// A lower version adopts no limit that lets an ordered topic pass a failure.
 	holdsHead := func(e *Engine) bool {
@@ -124,9 +127,9 @@ func (s *State) policies(subscription *Subscription, process int) []Policy {
 	if subscription.Ordered && subscription.MaxRetries != noRetryLimit && slices.ContainsFunc(s.Engines, holdsHead) {
 		endless := subscription.Policy
 		endless.MaxRetries = noRetryLimit
-		return []Policy{subscription.Policy, endless}
+		all = append(all, endless)
 	}
-	return []Policy{subscription.Policy}
+	return all
 }
 
 const noRetryLimit = engine.NoRetryLimit
@@ -256,6 +259,7 @@ type Attempt struct {
 	HeartbeatAt  time.Duration
 	EndedAt      time.Duration
 	advice       advice
+	message      string        // of its error
 	dueSince     time.Duration // when Due was last written
 	// asked and askedSince are Due and dueSince without the times that it has given way in its key.
 	asked, askedSince time.Duration
@@ -358,7 +362,8 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 	default:
 		s.Subscription.After = &Subscription{
 			ID: write.Key, Group: group, Topic: topic,
-			created: event.Time, ByKey: strings.HasSuffix(document.Text(write.Document, "delivery"), "-by-key"),
+			createdAt: s.virtual(document.Get(write.Document, "createdAt")),
+			created:   event.Time, ByKey: strings.HasSuffix(document.Text(write.Document, "delivery"), "-by-key"),
 			Ordered:    document.Get(write.Document, "ordered") == true,
 			AtMostOnce: strings.HasPrefix(document.Text(write.Document, "delivery"), "at-most-once"),
 		}
@@ -373,6 +378,7 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 		}
 	}
 	now := s.Subscription.After
+	now.removing = write.Point == string(protocol.RemoveBegin) || (now.removing && s.Subscription.Before != nil)
 	policy := Policy{
 		MaxRetries: integer(write.Document, "maxRetries"),
 		RetryDelay: time.Duration(integer(write.Document, "retryDelayMs")) * time.Millisecond,
@@ -488,6 +494,7 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 	now.suspect, now.snoozed = document.Has(d, "suspect"), document.Has(d, "snoozes")
 	if failure, ok := document.Get(d, "error").(bson.D); ok {
 		now.Code, now.advice = document.Text(failure, "code"), storedAdvice(failure)
+		now.message = document.Text(failure, "message")
 	}
 	s.Attempt = &Change[Attempt]{}
 	if known == nil {

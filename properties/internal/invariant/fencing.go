@@ -96,7 +96,8 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 		// The worker itself gave up; I14 checks that it had a reason.
 	case now.Code == "worker_lost":
 		checkCancelled(s, before)
-		if before.LockedUntil > s.latest(s.Now) {
+		// A write that waits for replication can be from before the clock was set back.
+		if before.LockedUntil > max(s.latest(s.Now), min(now.EndedAt, s.Now+s.setBack)) {
 			s.Violate("expected only expired leases to be reaped; "+
 				"saw %s reap attempt %d of delivery %s with %v left",
 				writer, now.Number, now.DeliveryID, before.LockedUntil-s.Now)

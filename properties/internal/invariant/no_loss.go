@@ -121,6 +121,7 @@ func (l *noLossChecker) checkUnacknowledged(s *State, subscription *Subscription
 	if l.closed > 0 {
 		waited = l.closedAt
 	}
+	waited = min(waited, s.servedUntil(subscription.Group, subscription.Topic))
 	delivery := firstDelivery(s, subscription.Group, event.ID)
 	if delivery != nil {
 		waited = delivery.Created
@@ -192,7 +193,7 @@ func checkEventCouldGo(s *State, event *Event) {
 		hadGroup = hadGroup || subscription.Topic == event.Topic
 		isOwed := event.Acknowledged && s.Deserves(subscription, event)
 		hasDelivery := subscription.Topic == event.Topic && firstDelivery(s, subscription.Group, event.ID) != nil
-		if !subscription.gone && (isOwed || hasDelivery) {
+		if !subscription.gone && !subscription.removing && (isOwed || hasDelivery) {
 			checkEventWasFinished(s, subscription, event)
 		}
 	}

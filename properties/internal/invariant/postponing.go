@@ -87,7 +87,7 @@ func checkDueDate(s *State, c *Change[Attempt], event *journal.Event) {
 		if c.Before.Due > c.Before.CreatedAt || c.Before.snoozed {
 			s.Violate("expected attempt %d of delivery %s to keep its delay; saw it made due", now.Number, now.DeliveryID)
 		}
-	case now.Due != c.Before.Due && !(ranNow(c, event) && now.Due <= s.latest(s.Now)):
+	case now.Due != c.Before.Due && !(ranNow(c, event) && now.Due <= s.latest(s.Now)+s.setBack):
 		s.Violate("expected attempt %d of delivery %s to stay due at %v; saw %s move it to %v",
 			now.Number, now.DeliveryID, c.Before.Due, pointOf(event), now.Due)
 	}

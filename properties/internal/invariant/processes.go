@@ -144,6 +144,10 @@ func stopsConsuming(event *journal.Event) bool {
 	return event.Kind == journal.EngineClosing && len(event.Data.(*journal.Closing).Topics) > 0
 }
 
+func (s *State) hasOtherGroup(sub *Subscription) bool {
+	return slices.ContainsFunc(s.Subscriptions, func(other *Subscription) bool { return other != sub && other.Topic == sub.Topic })
+}
+
 func (s *State) subscribed(event *journal.Event, subscription *journal.Subscription) {
 	switch stored := s.SubscriptionOf(subscription.Group, subscription.Topic); {
 	case stored == nil:
@@ -153,8 +157,9 @@ func (s *State) subscribed(event *journal.Event, subscription *journal.Subscript
 		if subscription.FirstGetsAll {
 			s.joinDeploy(stored)
 		}
-	case (stored.latest || stored.removed && subscription.Latest) && stored.recreated.task == event.Task:
-		stored.latest = true // the subscriber saw a new group
+	case (stored.latest || subscription.Latest && (stored.removed || s.hasOtherGroup(stored))) && stored.recreated.task == event.Task:
+		// The subscriber saw a new group. The old one may rightly have got older events.
+		stored.sharesStart, stored.latest = stored.sharesStart || !stored.latest, true
 		stored.subscribedStep = max(stored.subscribedStep, stored.recreated.step)
 		stored.owedFrom = stored.subscribedStep
 	}
@@ -182,7 +187,7 @@ func (s *State) joinDeploy(sub *Subscription) {
 		if other == sub || other.Topic != sub.Topic {
 			continue
 		}
-		age := s.Now - other.created
+		age := s.Now - min(other.created, other.createdAt)
 		if other.gone || other.recreated.step != 0 || age+s.jump > protocol.DeployWindow-margin {
 			sub.latest = true
 		}
@@ -192,7 +197,7 @@ func (s *State) joinDeploy(sub *Subscription) {
 		if other.Topic != sub.Topic || other.gone || s.jump > 0 || s.Now-other.created >= protocol.DeployWindow-margin {
 			continue
 		}
-		if other.subscribedStep > 0 && other.recreated.step == 0 {
+		if other.subscribedStep > 0 && other.recreated.step == 0 && other.predecessor == nil { // a successor is no new group
 			sub.owedFrom = min(sub.owedFrom, other.subscribedStep)
 		}
 		if other.byDefault && other.latest && !other.sharesStart && !s.removedFrom(sub.Topic) {

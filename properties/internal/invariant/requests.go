@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
@@ -167,28 +166,4 @@ func checkPublished(s *State, asked *protocol.Publishing, got *journal.Publicati
 // mixesCodecs reports whether publishers may store one value in two ways, which is then other data.
 func (s *State) mixesCodecs() bool {
 	return slices.ContainsFunc(s.Events, func(e *Event) bool { return e.hasCodec })
-}
-
-// checkScope requires that an operator changes only what the action names, and a dry run nothing.
-func checkScope(s *State, event *journal.Event) {
-	asked, ok := s.asked.operating[event.Task]
-	if !ok || !strings.HasPrefix(event.Data.(*journal.Write).Point, "operator.") {
-		return
-	}
-	var got protocol.Operating
-	switch {
-	case s.Delivery != nil:
-		got = protocol.Operating{Group: s.Delivery.After.Group, Topic: s.Delivery.After.Topic}
-	case s.Attempt != nil:
-		got = protocol.Operating{Group: s.Attempt.After.Group, Topic: s.Attempt.After.Topic}
-	case s.Subscription != nil && s.Subscription.After.predecessor == nil: // Remove tells a successor
-		got = protocol.Operating{Group: s.Subscription.After.Group, Topic: s.Subscription.After.Topic}
-	default:
-		return
-	}
-	isOutside := got.Group != asked.Group || got.Topic != cmp.Or(asked.Topic, got.Topic)
-	// A delayed command of an earlier action can arrive during this one.
-	if (isOutside || asked.DryRun) && s.disturbedUntil(event.Process) == 0 {
-		s.Violate("expected an action to change only what it names, %+v; saw it change topic %s of group %s", asked, got.Topic, got.Group)
-	}
 }

@@ -113,7 +113,7 @@ const forever = time.Duration(math.MaxInt64 / 2)
 // wantedUntil returns the earliest and the latest end of an event's retention in a group, whose
 // replicas may differ. Under its first policy, the longest of those that have subscribed applies.
 func (s *State) wantedUntil(sub *Subscription, event *Event) (earliest, latest time.Duration) {
-	if sub.Topic != event.Topic || sub.gone {
+	if sub.Topic != event.Topic || sub.gone || sub.removing {
 		return 0, 0
 	}
 	published := event.created

@@ -264,8 +264,8 @@ func (s *State) applied(event *journal.Event) {
 	if !s.exact() || s.Now <= max(sent, s.disturbedUntil(event.Process)) || s.stalledSince(event.Process, sent) {
 		return
 	}
+	s.unblocked = true
 	if inBackground(event.Data.(*journal.Reply).Point) {
-		s.unblocked = true
 		s.disturbances = append(s.disturbances, disturbance{process: event.Process, harm: outage, from: sent, until: s.Now, isWait: true})
 	}
 }

@@ -31,6 +31,9 @@ func (s *State) linkSuccessor(c *Change[Subscription], stored bson.D) {
 // originOf returns the first group of the succession that a group belongs to, or the group itself.
 // A guarded effect happens once in a whole succession.
 func (s *State) originOf(group, topic string) string {
+	if sub := s.SubscriptionOf(group, topic); sub != nil && sub.removed && !sub.gone {
+		return group + ", stored again after its removal" // which has left the succession
+	}
 	return cmp.Or(s.origins[groupTopic{group, topic}], group)
 }
 

@@ -23,6 +23,14 @@ type ticks struct {
 	jobs   []job
 	stored map[tick]time.Duration
 	last   *Event
+	slow   []slowCall
+}
+
+// slowCall is a time in which a process could publish no other tick.
+type slowCall struct {
+	protocol.Slow
+	process int
+	from    time.Duration
 }
 
 type tick struct {
@@ -35,6 +43,9 @@ func (t *ticks) observe(s *State, event *journal.Event) {
 	case *journal.Remark:
 		if data.Text == protocol.HasScheduled {
 			t.jobs = append(t.jobs, job{decode[protocol.Scheduled](data), event.Process, s.Now})
+		}
+		if data.Text == protocol.IsSlow {
+			t.slow = append(t.slow, slowCall{decode[protocol.Slow](data), event.Process, s.Now})
 		}
 	case *journal.Write:
 		if stored := s.EventOf(data.Key); stored != nil && stored.isTick && stored != t.last && stored.step == event.Step && !stored.Gone {
@@ -70,6 +81,18 @@ func (t *ticks) checkStored(s *State, event *Event) {
 	}
 }
 
+// freeAt returns from when on a process can publish a tick, and whether it waits for that
+// tick's own data.
+func (t *ticks) freeAt(process int, tick time.Duration) (free time.Duration, isOwn bool) {
+	free = tick
+	for _, call := range t.slow {
+		if call.process == process && call.from <= free+time.Second && call.Until > free {
+			free, isOwn = call.Until, call.Tick == tick
+		}
+	}
+	return free, isOwn
+}
+
 // finish requires each tick around which a job has run without a fault.
 func (t *ticks) finish(s *State) {
 	if s.setBack+s.jump > 0 || len(s.drift) > 0 {
@@ -79,12 +102,17 @@ func (t *ticks) finish(s *State) {
 		until := min(j.Until, s.Now)
 		const allowed = 2 * time.Second
 		for at := (j.from + time.Second).Truncate(j.Every) + j.Every; at+allowed < until; at += j.Every {
-			isNear := func(d disturbance) bool { return d.from <= at+allowed && d.until >= at-j.Every-2*s.longestLease() }
-			if slices.ContainsFunc(s.disturbances, isNear) || s.stallTime(allProcesses, 0, at+allowed) > 0 {
+			free, isOwn := t.freeAt(j.process, at)
+			due := free + allowed
+			if due >= until || (due >= at+j.Every && !isOwn) { // only the latest due tick is published
 				continue
 			}
-			if stored, ok := t.stored[tick{j.Topic, at}]; !ok || stored > at+allowed {
-				s.Violate("expected an event for the tick at %v of topic %s within %v; saw none by then", at, j.Topic, allowed)
+			isNear := func(d disturbance) bool { return d.from <= due && d.until >= at-j.Every-2*s.longestLease() }
+			if slices.ContainsFunc(s.disturbances, isNear) || s.stallTime(allProcesses, 0, due) > 0 {
+				continue
+			}
+			if stored, ok := t.stored[tick{j.Topic, at}]; !ok || stored > due {
+				s.Violate("expected an event for the tick at %v of topic %s within %v; saw none by then", at, j.Topic, due-at)
 			}
 		}
 	}
