@@ -121,7 +121,8 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 		if point == "redis.complete" { // a guard is still storing an outcome in Redis
 			d.idleSince[event.Process] = event.Time
 		}
-		if !strings.HasPrefix(point, "driver.") { // which is the user's own transaction
+		// The user's own transaction, and a client of package operate, are not the engine's.
+		if !strings.HasPrefix(point, "driver.") && !strings.HasPrefix(point, "operator.") {
 			d.checkNotClosed(s, event.Process, point)
 		}
 	case journal.Applied:
