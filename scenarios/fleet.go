@@ -32,10 +32,6 @@ type Process struct {
 	Jobs          []Job
 	// Steps are taken in order. After a crash, the process repeats the one that it was taking.
 	Steps []Step
-	// Legacy makes it publish events without a sequence, as Pulse before 4.4 does.
-	Legacy bool
-	// PulseLike makes it store deliveries as Pulse 4.4.3 does.
-	PulseLike bool
 }
 
 // EngineOptions is engine.Options as plain data. Its own fields hide those that the simulation
@@ -209,17 +205,11 @@ func (f *fleet) hurry(_ *coreworld.Process, action faults.Fault) {
 func (f *fleet) open(ctx context.Context, p *sim.Process, n *node) (err error) {
 	options := n.Options.Options
 	options.CollectionPrefix = f.Prefix
-	switch {
-	case n.Legacy:
-		options.Store = legacyPublisher{p.Store()}
-		options.Host = f.withSizes(p, unorderedIDs{p.Host().(simulatedHost)})
-	case n.hasTransactions():
+	if n.hasTransactions() {
 		options.Store, n.transaction, err = f.clients.Transactions(p)
-	case n.PulseLike:
-		options.Store = pulseLike{p.Store()}
-	}
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
 	}
 	open := f.Workload.open
 	if len(n.Subscriptions) == 0 {

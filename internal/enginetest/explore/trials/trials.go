@@ -280,10 +280,7 @@ func (b *Bench) basesReaching(point string) ([]string, error) {
 
 // When a run that never finishes its work is closed, not counting its handlers' time. Healthy runs
 // end earlier.
-const (
-	closeAt       = 20 * time.Minute
-	closeRandomAt = 3 * time.Hour
-)
+const closeAt = 20 * time.Minute
 
 // handlerTime is how long the handlers of a group take, one after the other.
 func handlerTime(w scenarios.Workload) (sum time.Duration) {
@@ -296,11 +293,7 @@ func handlerTime(w scenarios.Workload) (sum time.Duration) {
 
 func runTrial(t Trial, workload scenarios.Workload, plan faults.Plan, seed uint64) (*Verdict, error) {
 	if workload.CloseAt == 0 {
-		workload.CloseAt = closeAt
-		if t.Drawn > 0 {
-			workload.CloseAt = closeRandomAt
-		}
-		workload.CloseAt += 2 * handlerTime(workload)
+		workload.CloseAt = closeAt + 2*handlerTime(workload)
 	}
 	run, err := workload.Run(plan, seed, scenarios.Bug{})
 	if err != nil {
