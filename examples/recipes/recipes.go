@@ -50,6 +50,15 @@ func chargeOnce(ctx context.Context, eng *engine.Engine, charge call) error {
 	return err
 }
 
+func retryBriefly(ctx context.Context, eng *engine.Engine, handle engine.Handler[Order]) error {
+	_, err := orders.Subscribe(ctx, eng, engine.SubscribeOptions{
+		Version:    1,
+		MaxRetries: 2, RetryDelay: time.Minute, RetryMultiplier: 4, MaxRetryDelay: time.Hour,
+		Timeout: 10 * time.Second,
+	}, handle)
+	return err
+}
+
 func remindLater(ctx context.Context, eng *engine.Engine, order Order, remind engine.Handler[Order]) (string, error) {
 	_, err := reminders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, remind)
 	if err != nil {

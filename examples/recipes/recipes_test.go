@@ -24,9 +24,13 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestThePageShowsThisCode(t *testing.T) {
-	source, err := os.ReadFile("recipes.go")
-	if err != nil {
-		t.Fatal(err)
+	var source []byte
+	for _, file := range []string{"recipes.go", "handler_test.go"} {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		source = append(source, text...)
 	}
 	blocks := documented.Blocks(t, "../../docs/engine/recipes.md")
 	for _, block := range blocks {
@@ -134,6 +138,23 @@ func TestAChangedTypeReadsOlderEvents(t *testing.T) {
 		s.check(err)
 		s.wait(time.Minute)
 		s.wantCalls("{500 } at 0s")
+	})
+}
+
+func TestAHigherVersionChangesTheRetries(t *testing.T) {
+	simulate(t, func(s *shop) {
+		old, err := orders.Subscribe(s.ctx, s.eng, engine.SubscribeOptions{}, noting[Order](s))
+		s.check(err)
+		old.Unsubscribe()
+		s.check(retryBriefly(s.ctx, s.eng, func(ctx context.Context, e engine.Event[Order]) error {
+			s.calls = append(s.calls, fmt.Sprint("attempt ", e.Attempt))
+			return sim.Sleep(ctx, time.Minute)
+		}))
+		s.check(place(s.ctx, s.eng, Order{Number: 1}))
+		s.wait(5 * time.Minute)
+		s.wantCalls("attempt 1", "attempt 2")
+		s.wait(5 * time.Hour)
+		s.wantCalls("attempt 1", "attempt 2", "attempt 3")
 	})
 }
 
