@@ -10,7 +10,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runner"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/explore"
-	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/tables/page"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -113,7 +112,7 @@ type Violation struct {
 	Time time.Duration `json:"time,omitempty"`
 	// Plan is the run's plan, one fault or scheduling decision per line.
 	Plan []string `json:"plan,omitempty"`
-	// Story is the run's timeline, as multi-line text.
+	// Story is the run's timeline, or an excerpt of a long one, as multi-line text.
 	Story string `json:"story,omitempty"`
 	// Path is the few events that lead to the violation, each with its source line.
 	Path []Turn `json:"path,omitempty"`
@@ -218,7 +217,7 @@ const asExpected = "as expected"
 func Checked(run *scenarios.Run, bug scenarios.Bug) Result { return checked(run, bug, true) }
 
 // maxListed is how many violations of one check a run's result lists. A broken engine can repeat
-// one thousands of times, and each has the run's whole timeline.
+// one thousands of times, and each has a timeline.
 const maxListed = 10
 
 // checked is Checked. Without context the violations have no timeline and no lines of source, which
@@ -305,7 +304,6 @@ type violationReporter struct {
 	reproduce string
 
 	callers   *explore.Callers
-	story     string
 	names     *names
 	sentences []string // of each event
 }
@@ -316,33 +314,22 @@ func (t *violationReporter) violation(v properties.Violation) Violation {
 			t.subject = rerun(t.run, t.bug)
 		}
 		t.callers = explore.CallersOf(t.subject, &explore.Outcome{Run: t.run})
-		t.buildTimeline()
+		t.names = namesOf(t.run.Journal)
+		sentence := Sentence(t.run.Journal)
+		for i := range t.run.Journal.Events {
+			t.sentences = append(t.sentences, sentence(&t.run.Journal.Events[i]))
+		}
 	}
 	failure := explore.Failure{Outcome: &explore.Outcome{Run: t.run}, Violation: v}
 	record := runner.Explain(failure.Core()).Record
 	record.TestName = t.name
 	record.Issuers = t.callers.SourcesAt(v.Step)
 	record.Reproduce = t.reproduce
-	violation := ViolationOf(record, v.What, t.story)
+	violation := ViolationOf(record, v.What, timelineAround(t.run.Journal, t.sentences, v))
 	violation.isWorded = false
 	violation.Lines = t.callers.At(v.Step)
 	violation.Path = t.path(v)
 	return violation
-}
-
-// buildTimeline describes every event of the run.
-func (t *violationReporter) buildTimeline() {
-	j := t.run.Journal
-	t.names, t.sentences = namesOf(j), make([]string, len(j.Events))
-	sentence, next := Sentence(j), 0
-	var story strings.Builder
-	// a strings.Builder does not fail
-	_ = j.Tell(&story, func(event *journal.Event) string {
-		t.sentences[next] = sentence(event)
-		next++
-		return t.sentences[next-1]
-	})
-	t.story = story.String()
 }
 
 // path omits events without a source line, such as a crash before the first command.

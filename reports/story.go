@@ -2,6 +2,7 @@ package reports
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -27,6 +28,47 @@ func leadingTo(j *journal.Journal, v properties.Violation, evidence []int, names
 		}
 	}
 	return trimStory(j, chosen, evidence)
+}
+
+// An engine that spins has a timeline of megabytes, which CI servers refuse in a report. So a
+// violation's timeline has at most maxTimelineLines, of which linesAfterViolation may follow it.
+const (
+	maxTimelineLines    = 1000
+	linesAfterViolation = 100
+)
+
+// timelineAround returns the run's timeline, or the part around the violation if it is too long.
+// sentences has one for each event, which is empty if the timeline omits that event.
+func timelineAround(j *journal.Journal, sentences []string, v properties.Violation) string {
+	var shown []int
+	for i, sentence := range sentences {
+		if sentence != "" {
+			shown = append(shown, i)
+		}
+	}
+	at, _ := slices.BinarySearch(shown, lastEventOfStep(j, v)+1)
+	end := min(len(shown), max(maxTimelineLines, at+linesAfterViolation))
+	excerpt := shown[max(0, end-maxTimelineLines):end]
+
+	var text strings.Builder
+	if len(excerpt) < len(shown) {
+		fmt.Fprintf(&text, "These are %d of the timeline's %d lines. The command that reproduces it prints all.\n", len(excerpt), len(shown))
+	}
+	_ = tellEvents(&text, j, excerpt, sentences) // a strings.Builder does not fail
+	return text.String()
+}
+
+// tellEvents writes the lines of the events with these indexes.
+func tellEvents(out io.Writer, j *journal.Journal, indexes []int, sentences []string) error {
+	part := &journal.Journal{Processes: j.Processes}
+	for _, i := range indexes {
+		part.Events = append(part.Events, j.Events[i])
+	}
+	next := 0
+	return part.Tell(out, func(*journal.Event) string {
+		next++
+		return sentences[indexes[next-1]]
+	})
 }
 
 // idOf returns the ID of a built-in invariant, or "" for a user's.

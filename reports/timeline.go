@@ -43,21 +43,12 @@ func PathToViolation(out io.Writer, j *journal.Journal) error {
 	}
 	first := slices.MinFunc(all, func(a, b properties.Violation) int { return a.Step - b.Step })
 	names, sentences := namesOf(j), sentencesOf(j, Sentence(j))
-	path := &journal.Journal{Processes: j.Processes}
-	var lines []string
-	for _, i := range leadingTo(j, first, nil, names, sentences) {
-		path.Events = append(path.Events, j.Events[i])
-		lines = append(lines, sentences[i])
-	}
-	if len(lines) == 0 {
+	path := leadingTo(j, first, nil, names, sentences)
+	if len(path) == 0 {
 		return nil
 	}
 	fmt.Fprintf(out, "These steps lead to the violation at step %d:\n", first.Step)
-	err := path.Tell(out, func(*journal.Event) string {
-		line := lines[0]
-		lines = lines[1:]
-		return line
-	})
+	err := tellEvents(out, j, path, sentences)
 	fmt.Fprintln(out)
 	return err
 }
