@@ -14,17 +14,17 @@ tests:
 #   budget: 1m
 #   against: origin/main              # fail only for what this revision lacks
 
-# Your service as real processes, with faults injected. Give it short leases.
+# Random faults for a service on Fencepost's engine, in real time. Give it short leases.
 # chaos:
 #   - duration: 1m                    # or scenario: crash-after-side-effect
 #     worker: ["./billing --lock-timeout 2s"]
 #     publish: ['order.created={"number": 1}']
 #     mongodb: model                  # or local, env, container
 
-# The crash table of your service, on Fencepost's engine or on Pulse.
+# The crash table of your worker, on any queue and in any language.
 # table:
 #   - worker: node worker.mjs
-#     publish: order.created={}
+#     publisher: node publish.mjs     # on our engine: publish: order.created={}
 #     single-faults: false            # true adds each fault at each command
 
 # Fencepost's own engine, simulated. These checks are deterministic.
