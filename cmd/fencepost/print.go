@@ -100,7 +100,8 @@ func notesOf(t operate.TopicStatus) (notes []string) {
 		notes = append(notes, "Warning: "+name+" "+warning)
 	}
 	if holdup, _ := opsformat.Holdup(t); holdup != "" {
-		if t.HeadError != nil {
+		quotesError := t.Cause == operate.Failing || t.Cause == operate.HeldHead
+		if t.HeadError != nil && !quotesError {
 			holdup += ": " + strconv.Quote(opsformat.Shorten(200, t.HeadError.Message))
 		}
 		notes = append(notes, name+" "+holdup)

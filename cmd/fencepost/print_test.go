@@ -45,3 +45,15 @@ func TestListAndShowNameKeysAndWorkers(t *testing.T) {
 	wantPrinted(t, printDetail, delivery{Detail: operate.Detail{Delivery: d, Attempts: []operate.Attempt{{Number: 1, Worker: "web-3"}}}},
 		"Key\taccount-7", "\tweb-3\t")
 }
+
+func TestTheStatusQuotesAHeadsErrorOnce(t *testing.T) {
+	for cause, stuck := range map[operate.Cause]string{
+		operate.Failing:  `is blocked by event 1, whose attempt 9 has failed: "declined"`,
+		operate.HeldHead: `is blocked by event 1, which waits to be retried or skipped: "declined"`,
+	} {
+		notes := notesOf(operate.TopicStatus{Stuck: stuck, Cause: cause, HeadError: &operate.Failure{Message: "declined"}})
+		if got := strings.Count(strings.Join(notes, "\n"), "declined"); got != 1 {
+			t.Errorf("%s: got the error %d times in %q", cause, got, notes)
+		}
+	}
+}
