@@ -36,12 +36,12 @@ func wantStatus(t *testing.T, options simtest.Options, open opener, want simtest
 }
 
 func TestLineForSurplusSessionsHidesNoFailedLogout(t *testing.T) {
-	program := func(fixed bool) opener {
+	program := func(ttl time.Duration, fixed bool) opener {
 		return ignoring(flowing{
 			serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
 				if path == "/login" {
 					token := rand.Text()
-					return token, db.Set(ctx, "session:"+token, "ada", 24*time.Hour).Err()
+					return token, db.Set(ctx, "session:"+token, "ada", ttl).Err()
 				}
 				if err := db.Del(ctx, "session:"+path[len("/logout/"):]).Err(); fixed {
 					return "", err
@@ -58,8 +58,10 @@ func TestLineForSurplusSessionsHidesNoFailedLogout(t *testing.T) {
 		}.open, "redis:session:*.surplus")
 	}
 	options := only(faults.LoseCall, faults.LoseReply, faults.Crash)
-	wantPass(t, options, program(true), "")
-	wantFindings(t, options, program(false), "POST /logout/* leaves extra redis:session:*")
+	for _, ttl := range []time.Duration{24 * time.Hour, 30 * time.Minute} {
+		wantPass(t, options, program(ttl, true), "")
+		wantFindings(t, options, program(ttl, false), "POST /logout/* leaves extra redis:session:*")
+	}
 }
 
 // pricing reads a price through a cache, changes it, and reads it again. A script that fills the

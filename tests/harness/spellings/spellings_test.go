@@ -60,8 +60,8 @@ func (r redisClient) Raise(key string) error {
 	return r.db.Incr(context.Background(), spellings.Meters+":"+key).Err()
 }
 
-func (r redisClient) Keep(table, key, value string) error {
-	return r.db.Set(context.Background(), table+":"+key, value, 24*time.Hour).Err()
+func (r redisClient) Keep(table, key, value string, ttl time.Duration) error {
+	return r.db.Set(context.Background(), table+":"+key, value, ttl).Err()
 }
 
 func (r redisClient) Delete(table, key string) error {

@@ -12,7 +12,7 @@ import (
 
 // Draw is one application, which has a faulty and a fixed form.
 type Draw struct {
-	Bug, Store, Refusal, Body, Fields, Keys, Login, Extra, Name, Flags string
+	Bug, Store, Refusal, Body, Fields, Keys, Login, Extra, Name, Flags, Expiry string
 }
 
 // The ways of refusing a request. A client retries the status 409, unless that is final.
@@ -54,6 +54,9 @@ const plainName, logName, cacheName = "uploads", "history", "cache"
 // How the file of an upload is opened.
 const truncating, updating, appending = "truncate", "read-write", "append"
 
+// How long a session lasts.
+const aDay, anHour = "24h", "1h"
+
 // dimensions has the values of each field of a Draw.
 func dimensions(stores []string) [][]string {
 	var names []string
@@ -71,11 +74,12 @@ func dimensions(stores []string) [][]string {
 		{noExtra, sessionRow, auditRow, clientAddress, varyingAnswer, tryCounter},
 		{plainName, logName, cacheName},
 		{truncating, updating, appending},
+		{aDay, anHour},
 	}
 }
 
 func (d Draw) values() []string {
-	return []string{d.Bug, d.Store, d.Refusal, d.Body, d.Fields, d.Keys, d.Login, d.Extra, d.Name, d.Flags}
+	return []string{d.Bug, d.Store, d.Refusal, d.Body, d.Fields, d.Keys, d.Login, d.Extra, d.Name, d.Flags, d.Expiry}
 }
 
 func (d Draw) bug() bug {
@@ -92,7 +96,7 @@ func generator(stores []string) *rapid.Generator[Draw] {
 			// SampledFrom would prefer the first values.
 			v = append(v, rapid.Permutation(values).Draw(t, "value")[0])
 		}
-		return Draw{v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7], v[8], v[9]}
+		return Draw{v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7], v[8], v[9], v[10]}
 	}).Filter(Draw.isPossible)
 }
 

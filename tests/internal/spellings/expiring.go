@@ -7,12 +7,13 @@ import (
 	"errors"
 	"net/http"
 	"regexp"
+	"time"
 )
 
 // Expiring is the Client of a store whose keys can have a TTL.
 type Expiring interface {
-	// Keep sets a key for a day.
-	Keep(table, key, value string) error
+	// Keep sets a key with a TTL.
+	Keep(table, key, value string, ttl time.Duration) error
 	// Delete removes a key, if it exists.
 	Delete(table, key string) error
 	// ReadThrough returns the value of a key in Cache. A miss copies it from a table, atomically.
@@ -38,7 +39,8 @@ func logInOrOut(c *call) error {
 	if c.event == "login" {
 		token := rand.Text()
 		http.SetCookie(c.out, &http.Cookie{Name: "token", Value: token})
-		return store.Keep(Tokens, token, c.user)
+		ttl, _ := time.ParseDuration(c.draw.Expiry) // it is our own constant
+		return store.Keep(Tokens, token, c.user, ttl)
 	}
 	cookie, err := c.request.Cookie("token")
 	if errors.Is(err, http.ErrNoCookie) {

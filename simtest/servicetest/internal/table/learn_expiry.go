@@ -27,12 +27,14 @@ const expires = " (it expires)"
 // learnExpiry takes a survey that has all keys, and removes those that no later run lists.
 func (l *learner) learnExpiry(survey *probe) {
 	o := &l.omitted
-	o.horizon = survey.State.Lasted + max(cacheTTL, longestRun*l.test.App.Recovery)
+	endOfRuns := survey.State.Lasted + longestRun*l.test.App.Recovery
+	o.horizon = max(endOfRuns, survey.State.Lasted+cacheTTL)
 	o.outlives = map[string]bool{}
+	isRevoked := revokedSources(survey.Observation)
 	for _, listing := range append(slices.Collect(maps.Values(survey.Between)), survey.Before, survey.State) {
 		for _, r := range listing.Records {
 			if outlives, isKnown := o.outlives[r.Source]; r.TTL > 0 && (outlives || !isKnown) {
-				o.outlives[r.Source] = listing.Lasted+r.TTL > o.horizon
+				o.outlives[r.Source] = listing.Lasted+r.TTL > o.horizon || (isRevoked[r.Source] && listing.Lasted+r.TTL > endOfRuns)
 			}
 		}
 	}
@@ -47,6 +49,25 @@ func (l *learner) learnExpiry(survey *probe) {
 		}
 	}
 	survey.filter(o.without)
+}
+
+// revokedSources has those in which a step deletes a key before it expires, as a logout does. A
+// short TTL does not make such a key a cache, and ignoring it would hide a failed deletion.
+func revokedSources(survey *observed.Observation) map[string]bool {
+	sources := map[string]bool{}
+	for step, before := range survey.Between {
+		after := survey.After(step)
+		remains := map[string]bool{}
+		for _, r := range after.Records {
+			remains[r.Get(state.KeyField)] = true
+		}
+		for _, r := range before.Records {
+			if r.TTL > 0 && before.Lasted+r.TTL > after.Lasted && !remains[r.Get(state.KeyField)] {
+				sources[r.Source] = true
+			}
+		}
+	}
+	return sources
 }
 
 // isFilledOnMiss reports whether a read of the flow writes a key, or a step does so after it has
