@@ -18,7 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/servicetest"
 )
 
-// measured is lastItem with answers that have the time which they took, and a count of requests.
+// measured is lastItem with answers that have the time which they took, and counts of requests.
 // It retries a failed call once.
 func measured(refusal int, countsFirst, fixed bool) opener {
 	return postingWith("Idempotency-Key", func() redisHandler {
@@ -42,7 +42,7 @@ func measured(refusal int, countsFirst, fixed bool) opener {
 				result = `"error": "sold out"`
 				w.WriteHeader(refusal)
 			}
-			fmt.Fprintf(w, `{%s, "micros": %d, "requests": %d}`, result, time.Since(began).Microseconds(), count)
+			fmt.Fprintf(w, `{%s, "micros": %d, "requests": %d, "remaining": %d}`, result, time.Since(began).Microseconds(), count, 100-count)
 			return nil
 		}
 	})

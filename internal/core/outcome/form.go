@@ -27,6 +27,12 @@ const (
 // IsMasked reports whether a value in canonical form has a word that differs between runs.
 func IsMasked(value string) bool { return strings.Contains(value, markBegin) }
 
+// AreAlike reports whether two values in canonical form show no difference. One that cannot be
+// compared is like any other, since a value that all references happen to share stays unmasked.
+func AreAlike(a, b string) bool {
+	return a == b || (a == anything && b != "") || (b == anything && a != "")
+}
+
 // Form is the canonical form of an application's state. It is read-only once it is learned. The
 // zero value takes everything literally.
 type Form struct {
@@ -356,6 +362,9 @@ func (f *Form) Sum(r state.Record) uint64 {
 
 // Varies reports whether a field is not compared, since runs without faults differ in it.
 func (f *Form) Varies(source, path string) bool { return f.unchecked[column{source, path}] }
+
+// Ignores reports whether the user has ignored a name. The form may be nil.
+func (f *Form) Ignores(name string) bool { return f != nil && f.ignored.matches(name) }
 
 // Normalized lists the columns that have IDs, those that have times, and those that are not
 // compared although the user has not ignored them.

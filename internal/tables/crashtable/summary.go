@@ -39,7 +39,7 @@ func (u Unchecked) warnings() (reasons []string) {
 	}
 	if len(u.Untried) > 0 {
 		reasons = append(reasons, "these races were not tried, so a bug in one would pass: "+strings.Join(firstOf(u.Untried, NamesInLine/2, "races"), "; ")+
-			". -v says why. Service.Rivals can give a step its rival, or nil if it has none")
+			". -v says why. Service.Rivals can give a step its rival, or nil if it has none. If the flow has too many races, divide it")
 	}
 	return reasons
 }

@@ -322,7 +322,9 @@ func (a application) answer(out http.ResponseWriter, r *http.Request, isAccepted
 		object["trace"] = rand.Text()[:10+mathrand.IntN(16)]
 		object["took"] = took.Truncate(time.Millisecond).String()
 		object["micros"] = fmt.Sprint(took.Microseconds())
+		object["millis"] = fmt.Sprint(took.Seconds() * 1000)
 		object["requests"] = fmt.Sprint(requests)
+		object["remaining"] = fmt.Sprint(1000 - requests)
 		page += fmt.Sprintf("<footer>trace %s took %s</footer>", object["trace"], object["took"])
 	}
 	switch {

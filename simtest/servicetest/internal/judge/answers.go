@@ -117,28 +117,40 @@ func mayMeasure(usual, own string, took, shift time.Duration) bool {
 	return isSmall || want == 0 || (told != 0 && shift > onTime)
 }
 
-// isUnsteady reports whether runs without faults differ in a field of a request's answer.
+// isUnsteady reports whether runs without faults differ in a field of a request's answer, or the
+// user ignores that field.
 func (l *Library) isUnsteady(s observed.Step, path string) bool {
-	return l.Timed[s.Route+"."+path] || l.Replies.Varies(s.Route, path)
+	name := s.Route + "." + path
+	return l.Timed[name] || l.Replies.Varies(s.Route, path) || (path != statusField && l.Form.Ignores(name))
+}
+
+// ChangedNumbers returns the two values of each number in which two answers differ, by its path.
+func (l *Library) ChangedNumbers(a, b observed.Step) map[string][2]float64 {
+	first, second := l.fieldsOf(a), l.fieldsOf(b)
+	changed := map[string][2]float64{}
+	for _, path := range first.differsFrom(second) {
+		from, fromErr := strconv.ParseFloat(first[path], 64)
+		to, toErr := strconv.ParseFloat(second[path], 64)
+		if path != statusField && fromErr == nil && toErr == nil {
+			changed[path] = [2]float64{from, to}
+		}
+	}
+	return changed
 }
 
 // LearnTimed takes one request in two runs without faults that differ only in their pace.
 func (l *Library) LearnTimed(quick, slow observed.Step) {
-	first, second := l.fieldsOf(quick), l.fieldsOf(slow)
-	for _, path := range first.differsFrom(second) {
-		if path != statusField && isNumber(first[path]) && isNumber(second[path]) {
-			l.Timed[quick.Route+"."+path] = true
-		}
+	for path := range l.ChangedNumbers(quick, slow) {
+		l.Timed[quick.Route+"."+path] = true
 	}
 }
 
 // LearnCounts takes one request in two runs that leave the same data, of which the second has had
-// one more request by then. A number that rises by one counts requests, unless it may be a flag.
+// one more request by then. A number that moves by one counts requests, or those that a rate limit
+// has left. One that is ever 0 may be a flag.
 func (l *Library) LearnCounts(usual, later observed.Step) {
-	first, second := l.fieldsOf(usual), l.fieldsOf(later)
-	for _, path := range first.differsFrom(second) {
-		count, err := strconv.Atoi(first[path])
-		if err == nil && count > 0 && path != statusField && second[path] == strconv.Itoa(count+1) {
+	for path, values := range l.ChangedNumbers(usual, later) {
+		if min(values[0], values[1]) > 0 && math.Abs(values[0]-values[1]) == 1 {
 			l.Timed[usual.Route+"."+path] = true
 		}
 	}
@@ -149,12 +161,6 @@ func (l *Library) HasNumber(s observed.Step) bool {
 	fields := l.fieldsOf(s)
 	delete(fields, statusField)
 	return slices.ContainsFunc(slices.Collect(maps.Values(fields)), isNumber)
-}
-
-// DiffersInNumber reports whether two answers to a request have different numbers.
-func (l *Library) DiffersInNumber(a, b observed.Step) bool {
-	first, second := l.fieldsOf(a), l.fieldsOf(b)
-	return slices.ContainsFunc(first.differsFrom(second), func(path string) bool { return path != statusField && isNumber(first[path]) })
 }
 
 // otherTimed returns the fields that replyOf leaves out of a race, if no order has their value.

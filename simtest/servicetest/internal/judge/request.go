@@ -73,8 +73,10 @@ func (l *Library) replyOf(s observed.Step, control Control) reply {
 func (r reply) differsFrom(other reply) []string {
 	paths := slices.AppendSeq(slices.Collect(maps.Keys(r)), maps.Keys(other))
 	slices.Sort(paths)
-	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return r[path] == other[path] })
+	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return outcome.AreAlike(r[path], other[path]) })
 }
+
+func (r reply) isLike(other reply) bool { return len(r.differsFrom(other)) == 0 }
 
 // beside shows a field as another answer has it, and then as this one does.
 func (r reply) beside(usual reply, path string) []string {
@@ -85,7 +87,7 @@ func (r reply) beside(usual reply, path string) []string {
 // AreToldAlike reports whether two requests have the same route, and the same answer in canonical
 // form.
 func (l *Library) AreToldAlike(a, b observed.Step) bool {
-	return a.Route == b.Route && maps.Equal(l.replyOf(a, Control{}), l.replyOf(b, Control{}))
+	return a.Route == b.Route && l.replyOf(a, Control{}).isLike(l.replyOf(b, Control{}))
 }
 
 // KnowsReplies reports whether each answer of a race is like one that the whole flow gets.
@@ -155,13 +157,13 @@ func (r request) prize() []string {
 func (r request) isTurnedAwayAsSecond() bool {
 	first, second, ok := r.places()
 	isRefused := first.isAccepted && !second.isAccepted
-	return ok && (isRefused || (!maps.Equal(first.told, second.told) && len(r.prize()) > 0))
+	return ok && (isRefused || (!first.told.isLike(second.told) && len(r.prize()) > 0))
 }
 
 // hasLost reports whether the run has refused it: by its status, or by the answer of a loser.
 func (r request) hasLost() bool {
 	_, second, _ := r.places()
-	return !r.Answer.IsAccepted || (r.isTurnedAwayAsSecond() && maps.Equal(r.told, second.told))
+	return !r.Answer.IsAccepted || (r.isTurnedAwayAsSecond() && r.told.isLike(second.told))
 }
 
 // newFields has the paths at which its answer has a value that no order gives it. That may be a
@@ -169,7 +171,7 @@ func (r request) hasLost() bool {
 func (r request) newFields() (paths []string) {
 	for _, usual := range r.turns {
 		for _, path := range r.told.differsFrom(usual.told) {
-			if !slices.ContainsFunc(r.turns, func(t turn) bool { return t.told[path] == r.told[path] }) {
+			if !slices.ContainsFunc(r.turns, func(t turn) bool { return outcome.AreAlike(t.told[path], r.told[path]) }) {
 				paths = append(paths, path)
 			}
 		}

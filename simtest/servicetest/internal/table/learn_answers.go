@@ -94,7 +94,7 @@ func (l *learner) learnCountdown(twice *probe, step int) error {
 		s.Reply = *s.Again
 		return s
 	}
-	if !l.Library.DiffersInNumber(twice.Steps[step], againIn(twice)) {
+	if len(l.Library.ChangedNumbers(twice.Steps[step], againIn(twice))) == 0 {
 		return nil
 	}
 	v := plain
