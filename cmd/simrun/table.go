@@ -11,6 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/internal/chaos"
+	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -30,9 +31,9 @@ for a dropped notification. Each row is one run of a scenario.
 
 The runs are simulated, unless --mongodb or --worker asks for real processes.
 "simrun help chaos" has the values of --mongodb. Your service can be a worker of
-any queue on MongoDB. Each run must leave the documents, and make the calls by
-HTTP, gRPC and SMTP, of a run without faults. No call leaves the test, and
-idle time is skipped, so a lease of minutes costs a second.
+any queue on MongoDB, Redis or PostgreSQL. Each run must leave the data, and
+make the calls by HTTP, gRPC and SMTP, of a run without faults. No call leaves
+the test, and idle time is skipped, so a lease of minutes costs a second.
 
 Each step of your service's job gets a crash, a freeze, SIGTERM and an error,
 and each call loses its answer. The result says whether convergence, fencing and
@@ -65,6 +66,19 @@ func (o *tableOptions) define(f flagSet) {
 		o.real.Service.Publisher = command
 		return notBlank(command, "a shell command that publishes to your queue")
 	})
+	service := &o.real.Service
+	f.custom("redis-env", "NAME", "", "variable that gets the URL of a private Redis; repeatable", func(name string) error {
+		service.RedisVariables = append(service.RedisVariables, name)
+		return provider.CheckVariable(name, "REDIS_URL")
+	})
+	f.custom("postgres-env", "NAME", "", "variable that gets the URL of a private PostgreSQL; repeatable", func(name string) error {
+		service.PostgresVariables = append(service.PostgresVariables, name)
+		return provider.CheckVariable(name, "DATABASE_URL")
+	})
+	f.custom("setup", "COMMAND", "", "program that prepares the empty stores, such as your migrations", func(command string) error {
+		service.Setup = command
+		return notBlank(command, "a shell command that runs your migrations")
+	})
 	f.custom("queue", "NAME", "", "collection of your queue that it does not poll, such as a log; repeatable", o.real.Service.Queue.AddCollection)
 	f.custom("describe", "KEY=VALUE", "", "correct a line of the queue's description; repeatable", o.real.Service.Queue.Add)
 	f.number(&o.real.Parallel, "parallel", 1, 100, "runs at once, each in its own database (default: as the machine allows)")
@@ -82,7 +96,10 @@ func (o *tableOptions) check(cmd *cobra.Command, _ []string) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, flag := range append([]string{"publisher", "queue", "describe", "database", "workers", "single-faults", "parallel", "real-time"}, serviceFlags...) {
+	ownFlags := []string{
+		"publisher", "redis-env", "postgres-env", "setup", "queue", "describe", "database", "workers", "single-faults", "parallel", "real-time",
+	}
+	for _, flag := range append(ownFlags, serviceFlags...) {
 		if given(flag) && !given("worker") {
 			return fmt.Errorf("--%s goes with --worker, which names your service", flag)
 		}
@@ -99,6 +116,8 @@ func (o *tableOptions) check(cmd *cobra.Command, _ []string) (err error) {
 		return errors.New("--variant is for the built-in worker; your service has its own configuration")
 	case given("worker") && given("publish") == given("publisher"):
 		return errors.New("--worker needs an event: give --publish TOPIC=JSON or --publisher COMMAND, but not both")
+	case o.sharedVariable() != "":
+		return fmt.Errorf("the variable %s cannot have the connection strings of two stores", o.sharedVariable())
 	case given("database") && o.real.Parallel > 1:
 		return errors.New("--parallel needs a database for each run, and does not go with --database")
 	case !given("mongodb"):
@@ -107,6 +126,17 @@ func (o *tableOptions) check(cmd *cobra.Command, _ []string) (err error) {
 	o.real.Variant = o.Variant
 	o.real.Again = rerunCommand("table", withoutFlag(commandLine(cmd), "only"))
 	return chaos.CheckMongoDB(o.real.MongoDB)
+}
+
+// sharedVariable returns one that the user has named for two stores, or "".
+func (o *tableOptions) sharedVariable() string {
+	s := &o.real.Service
+	for _, name := range slices.Concat(s.RedisVariables, s.PostgresVariables) {
+		if name == s.URIVariable || (slices.Contains(s.RedisVariables, name) && slices.Contains(s.PostgresVariables, name)) {
+			return name
+		}
+	}
+	return ""
 }
 
 // withoutFlag removes a flag and its value from a command line.

@@ -34,7 +34,7 @@ func (t *TableReport) addTables() {
 	sources := slices.Clone(t.verdict.Compared)
 	for _, row := range t.verdict.Rows {
 		for _, f := range row.Findings { // a fault may lead to one that the runs without faults lack
-			if f.Subject != "" && sourceOf(f.Subject, sources) == "" {
+			if f.Subject != "" && check.SourceOf(f.Subject, sources) == "" {
 				sources = append(sources, f.Subject)
 			}
 		}
@@ -153,16 +153,6 @@ func windowCells(group []check.Row, sources []string) []crashtable.Cell {
 	return cells
 }
 
-// sourceOf returns the collection or the call that a subject belongs to, or "".
-func sourceOf(subject string, sources []string) (source string) {
-	for _, each := range sources {
-		if check.IsWithin(subject, each) && len(each) > len(source) {
-			source = each
-		}
-	}
-	return source
-}
-
 // harmCell sums up the findings of some runs in a source's column, or in allElse.
 func harmCell(column string, sources []string, group []check.Row) crashtable.Cell {
 	const shown = 2
@@ -174,7 +164,7 @@ func harmCell(column string, sources []string, group []check.Row) crashtable.Cel
 			cell.Text = "ok"
 		}
 		for _, f := range row.Findings {
-			if cmp.Or(sourceOf(f.Subject, sources), allElse) != column {
+			if cmp.Or(check.SourceOf(f.Subject, sources), allElse) != column {
 				continue
 			}
 			cell.Outcome = cmp.Or(cell.Outcome, f.Kind)

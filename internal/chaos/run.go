@@ -64,7 +64,7 @@ func (c *Config) open(ctx context.Context, skips bool) (options player.Options, 
 	}
 	if !c.Service.IsBuiltIn() {
 		redact.RememberEnvironment(os.Environ())
-		for _, command := range append([]string{c.Service.Publisher, c.Service.Load}, c.Service.Workers...) {
+		for _, command := range append([]string{c.Service.Publisher, c.Service.Load, c.Service.Setup}, c.Service.Workers...) {
 			redact.RememberCommand(command)
 		}
 	}

@@ -5,6 +5,7 @@ package chaos
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -73,6 +74,9 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 	if err != nil {
 		return nil, err
 	}
+	if options.Stores, err = openStores(&t.Service); err != nil {
+		return nil, errors.Join(err, db.close())
+	}
 	var warnings warnings
 	options.Warn = warnings.add
 	options.Hint = firstOnly(progress.say)
@@ -80,7 +84,7 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 		options.Workload = t.workload()
 		fmt.Fprintf(out, "%s, real processes on %s\n", t.Variant, db.description)
 	} else {
-		fmt.Fprintf(out, "%d processes of your service on %s\n", t.Plan.Workers, db.description)
+		fmt.Fprintf(out, "%d processes of your service on %s\n", t.Plan.Workers, t.describeStores(options.Stores, db.description))
 		if whyRealTime != "" {
 			progress.say("idle time is not skipped: " + whyRealTime + ". Give the worker a lease of a few seconds")
 		}
@@ -89,7 +93,7 @@ func (t *Table) Run(ctx context.Context, out io.Writer) (*TableReport, error) {
 		Options: options, Only: t.Only, SingleFaults: t.SingleFaults, Status: progress.setStatus, Found: progress.sayNew,
 	})
 	progress.setStatus("")
-	if err := db.close(); err != nil {
+	if err := errors.Join(db.close(), closeStores(options.Stores)); err != nil {
 		options.Warn("could not stop the database: " + err.Error())
 	}
 	if err != nil {

@@ -23,6 +23,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/backend/child"
 	"github.com/fencepost-sim/fencepost/internal/backend/lockstep"
+	"github.com/fencepost-sim/fencepost/internal/backend/postgres/install"
 )
 
 // Cluster is a data directory with a schema, and the servers that run on copies of it. Each run
@@ -83,7 +84,7 @@ type Config struct {
 // NewCluster applies the schema and the setup. It runs outside any world.
 func NewCluster(config Config) (_ *Cluster, err error) {
 	c := &Cluster{salt: config.Salt, main: cmp.Or(config.Database, "postgres"), takesAnyName: config.Database == ""}
-	if c.installation, err = locate(); err != nil {
+	if c.Programs, err = install.Locate(); err != nil {
 		return nil, err
 	}
 	if c.dir, c.remove, err = child.TempDir("fencepost-pg"); err != nil {
@@ -104,7 +105,7 @@ func (c *Cluster) initialize(config Config) error {
 		return err
 	}
 	fingerprint := c.fingerprint()
-	if err := errors.Join(c.compilePreload(fingerprint, c.preload()), chownToServer(c.dir)); err != nil {
+	if err := errors.Join(c.compilePreload(fingerprint, c.preload()), install.Chown(c.dir)); err != nil {
 		return err
 	}
 	if err := c.initdb(fingerprint); err != nil {
@@ -114,10 +115,10 @@ func (c *Cluster) initialize(config Config) error {
 }
 
 func (c *Cluster) initdb(fingerprint string) error {
-	if err := errors.Join(os.Mkdir(c.template(), 0o700), chownToServer(c.template())); err != nil {
+	if err := errors.Join(os.Mkdir(c.template(), 0o700), install.Chown(c.template())); err != nil {
 		return err
 	}
-	cmd := c.command(c.template(), "initdb", "--no-sync", "--auth=trust", "--username=postgres",
+	cmd := c.Command(c.template(), "initdb", "--no-sync", "--auth=trust", "--username=postgres",
 		"--encoding=UTF8", "--no-locale", "--wal-segsize=1", "data")
 	script := strings.ReplaceAll(seededSQL, "'SALT'", templateSalt)
 	key := slices.Concat([]string{fingerprint, script}, cmd.Args, cmd.Env) // Env has the time zone

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/lockstep"
+	"github.com/fencepost-sim/fencepost/internal/backend/postgres/install"
 )
 
 // reset restores the initial data, and reports whether the server can be used again.
@@ -77,7 +78,7 @@ func (c *Cluster) copyFiles(files, present map[string]fs.FileInfo, dir string) (
 		} else {
 			err = cmp.Or(copyFile(c.templateData()+name, dir+name), os.Chtimes(dir+name, want.ModTime(), want.ModTime()))
 		}
-		if err := cmp.Or(err, chownToServer(dir+name)); err != nil {
+		if err := cmp.Or(err, install.Chown(dir+name)); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/child"
+	"github.com/fencepost-sim/fencepost/internal/backend/postgres/install"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
@@ -51,7 +52,7 @@ func (c *Cluster) derive(s *server) (_ *Cluster, err error) {
 	c.remove = func() error { return errors.Join(next.Close(), remove()) }
 	c.mutex.Unlock()
 	err = cmp.Or(copyFile(c.preload(), next.preload()), os.Rename(s.dir, next.template()),
-		chownToServer(next.preload()), chownToServer(next.dir))
+		install.Chown(next.preload()), install.Chown(next.dir))
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/backend/child"
 	"github.com/fencepost-sim/fencepost/internal/backend/lockstep"
+	"github.com/fencepost-sim/fencepost/internal/backend/postgres/install"
 	"github.com/fencepost-sim/fencepost/internal/backend/sqltext"
 	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
@@ -67,18 +68,18 @@ func (c *Cluster) start(dir string) (*server, error) {
 	}
 	s.setClock(lockstep.Epoch)
 
-	cmd := c.command(dir, "postgres", "-D", s.path("data"), "-k", dir)
+	cmd := c.Command(dir, "postgres", "-D", s.path("data"), "-k", dir)
 	for _, setting := range settings {
 		cmd.Args = append(cmd.Args, "-c", setting)
 	}
 	cmd.Args = append(cmd.Args, "-c", "session_preload_libraries="+strings.Join(c.libraries, ","))
 	cmd.Args = append(cmd.Args, "-c", "cluster_name="+hex.EncodeToString([]byte(c.salt))) // for templateSalt
-	if c.major >= 18 {
+	if c.Major >= 18 {
 		cmd.Args = append(cmd.Args, "-c", "io_method=sync")
 	}
 	cmd.Stderr = log
 	cmd.Env = append(cmd.Env, "LD_PRELOAD="+c.preload(), "FENCEPOST_SALT="+c.salt, "FENCEPOST_SHARED="+s.path("shared"))
-	err = cmp.Or(chownToServer(dir), chownToServer(s.path("shared")))
+	err = cmp.Or(install.Chown(dir), install.Chown(s.path("shared")))
 	if err == nil {
 		s.postmaster, err = child.Start(cmd)
 	}
@@ -106,7 +107,7 @@ func (s *server) awaitReady() error {
 			if _, err := fmt.Sscan(lines[segmentLine], &key, &segment); err != nil {
 				return err
 			}
-			return freeOnExit(segment)
+			return install.FreeOnExit(segment)
 		}
 		select {
 		case <-s.postmaster.Done():

@@ -50,7 +50,7 @@ func (c *Cluster) Attach(w backend.World, address string, keepDeadSessions bool)
 	// This comes first, since a prepared world gives the store another cluster.
 	dial := w.Attach(s, backend.Config{
 		Address: address, Failover: faults.PostgresFailover, Search: true, KeepDeadSessions: keepDeadSessions,
-		Server: "PostgreSQL " + c.version, Refuser: &s.refusals,
+		Server: "PostgreSQL " + c.Version, Refuser: &s.refusals,
 	})
 	dialOwn := func() net.Conn {
 		conn := dial()

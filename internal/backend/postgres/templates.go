@@ -20,7 +20,7 @@ const templateSalt = "current_setting('cluster_name') || current_database()::tex
 // runInTemplates needs the server to be stopped, since template0 accepts no connections.
 func (c *Cluster) runInTemplates(script string) error {
 	for _, name := range templates {
-		cmd := c.command(c.template(), "postgres", "--single", "-j", "-F", "-D", "data", "-c", "exit_on_error=on", name)
+		cmd := c.Command(c.template(), "postgres", "--single", "-j", "-F", "-D", "data", "-c", "exit_on_error=on", name)
 		cmd.Stdin = strings.NewReader(script)
 		if err := lockstep.Run(cmd); err != nil {
 			return err

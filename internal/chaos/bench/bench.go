@@ -4,6 +4,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -36,6 +37,8 @@ type Bench struct {
 	// Only the goroutine that drives the bench uses these. See pace.
 	isIdling           bool
 	pacedAt, calmUntil time.Duration
+	// cutShort says why the current trial has not waited long enough for what it lacks, or is empty.
+	cutShort string
 }
 
 // Open prepares the workers of options.Service. The first bench of a profile learns what they do
@@ -45,13 +48,17 @@ func Open(ctx context.Context, options player.Options, workers int, profile *Pro
 	b.trial.Store(&rows.Trial{})
 	options.HasTrials = true
 	options.Names = &profile.names
+	options.Relay = b
 	if b.run, err = player.Start(ctx, options, workers, b); err != nil {
 		return nil, err
 	}
 	b.run.Pace = b.pace
 	b.run.LimitWorkers(0)
-	b.records = newRecords(&mongoStore{run: b.run})
-	if err := b.warmUp(); err != nil {
+	b.records = newRecords(allStores{mongo: &mongoStore{run: b.run}, servers: b.run.Servers})
+	if err = b.prepareData(); err == nil {
+		err = b.warmUp()
+	}
+	if err != nil {
 		return nil, errors.Join(err, b.run.Close())
 	}
 	b.run.ForgetVisits() // no trial can reach what a worker sends only at its start
@@ -113,7 +120,7 @@ func (b *Bench) Try(trial rows.Trial) (*player.Round, error) {
 		return nil, err
 	}
 	round.Lasted = time.Since(began)
-	round.Unreached = unreached
+	round.Unreached = cmp.Or(unreached, b.cutShort)
 	victim := b.describe(&trial, round)
 	if round.Data, err = b.listData(); err != nil {
 		return nil, err
@@ -147,6 +154,7 @@ func (b *Bench) begin(trial *rows.Trial) error {
 	}
 	b.log.take() // what idle workers have done since the last trial
 	b.trial.Store(trial)
+	b.cutShort = ""
 	r.ResetLongestStall()
 	r.Faults.ExpectOne(b.service.Load != "")
 	r.Plan(trial.Faults...)

@@ -17,24 +17,13 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/stores"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
-
-// Store is all that a table needs of a database, beside the steps that its proxy reports.
-type Store interface {
-	// Sources names the collections.
-	Sources(context.Context) ([]string, error)
-	// List returns the committed records by their keys, or nil if there are too many. With a step's
-	// Target it returns only that record. It may reuse those of the last listing.
-	List(ctx context.Context, source string, target any, last map[string]history.Record) (map[string]history.Record, error)
-	// Restore deletes some records, and stores others as they were listed.
-	Restore(ctx context.Context, source string, deleted, stored []history.Record) error
-	// Expiries names the fields by whose dates the store deletes records.
-	Expiries(ctx context.Context, source string) ([]string, error)
-}
 
 // records follows the data of a store.
 type records struct {
-	store Store
+	store stores.Store
 	// turn lets one write run at a time, so that each change has its author.
 	turn            chan struct{}
 	hasTransactions atomic.Bool
@@ -48,11 +37,13 @@ type records struct {
 	// expired has those of them that the store has deleted by itself. They count as they last were,
 	// since a trial with a fault lasts longer than one without.
 	expired map[history.RecordID]history.Record
+	// ofHandlers has the sources that the load's steps have changed apart from the queue.
+	ofHandlers map[string]bool
 }
 
-func newRecords(store Store) *records {
+func newRecords(store stores.Store) *records {
 	return &records{
-		store: store, turn: make(chan struct{}, 1), known: map[string]map[string]history.Record{},
+		store: store, turn: make(chan struct{}, 1), known: map[string]map[string]history.Record{}, ofHandlers: map[string]bool{},
 		touched: map[history.RecordID]*history.Record{}, expired: map[history.RecordID]history.Record{},
 	}
 }
@@ -183,7 +174,7 @@ func (d *records) refresh(ctx context.Context, source string, step *history.Step
 			before[is.RecordID] = nil
 			delete(d.expired, is.RecordID)
 		case !bytes.Equal(was.Stored, is.Stored):
-			changes = append(changes, history.Change{RecordID: is.RecordID, Fields: differingFields(was, is)})
+			changes = append(changes, updateOf(was, is))
 			before[is.RecordID] = &was
 		}
 	}
@@ -193,7 +184,7 @@ func (d *records) refresh(ctx context.Context, source string, step *history.Step
 		switch {
 		case exists:
 		case step.Deletes || step.IsWide:
-			changes = append(changes, history.Change{RecordID: was.RecordID, Deletes: true})
+			changes = append(changes, history.Change{RecordID: was.RecordID, Deletes: true, IsElement: was.IsElement})
 			before[was.RecordID] = &was
 		case isTouched:
 			d.expired[was.RecordID] = was
@@ -209,6 +200,16 @@ func (d *records) touch(before map[history.RecordID]*history.Record) {
 			d.touched[id] = was
 		}
 	}
+}
+
+func updateOf(was, is history.Record) history.Change {
+	c := history.Change{RecordID: is.RecordID, Fields: differingFields(was, is), IsElement: is.IsElement}
+	for _, field := range c.Fields {
+		if statusWord.MatchString(was.Fields[field]) && statusWord.MatchString(is.Fields[field]) && !state.SecretName.MatchString(field) {
+			c.Transitions = append(c.Transitions, state.General(field)+"="+strings.Trim(is.Fields[field], `"`))
+		}
+	}
+	return c
 }
 
 func differingFields(was, is history.Record) (fields []string) {
@@ -231,10 +232,12 @@ var (
 	// be the key of another.
 	constantWord = regexp.MustCompile(`^"[A-Za-z_. -]{1,24}"$`)
 	idValue      = regexp.MustCompile(`[\w-]{6,64}`)
+	// statusWord matches a value that may be a part of a step's name.
+	statusWord = regexp.MustCompile(`^"([a-z_]{2,20}|[A-Z_]{2,12})"$`)
 )
 
 func creationOf(r history.Record) history.Change {
-	c := history.Change{RecordID: r.RecordID, Creates: true, Fields: slices.Sorted(maps.Keys(r.Fields))}
+	c := history.Change{RecordID: r.RecordID, Creates: true, IsElement: r.IsElement, Fields: slices.Sorted(maps.Keys(r.Fields))}
 	shape := []string{r.Source}
 	for _, field := range c.Fields {
 		shape = append(shape, field+constantWord.FindString(r.Fields[field]))
@@ -262,6 +265,10 @@ func (b *Bench) listData() (history.Data, error) {
 		record.IsOfLoad = isTouched && was == nil
 		if r.IsCompared(record.Source) && (isTouched || q.Touches(record.RecordID)) {
 			data.Records = append(data.Records, record)
+		}
+		isOfRecovery := isTouched && record.IsElement && q.IsRelayed && !q.IsUsual(record.Source) && !d.ofHandlers[record.Source]
+		if isOfRecovery && !slices.Contains(data.OfRecovery, record.Source) {
+			data.OfRecovery = append(data.OfRecovery, record.Source)
 		}
 	}
 	for source, listed := range d.known {
@@ -332,5 +339,6 @@ func (b *Bench) undoWrites() error {
 	}
 	clear(d.touched)
 	clear(d.expired)
+	clear(d.ofHandlers)
 	return nil
 }

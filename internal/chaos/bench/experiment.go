@@ -3,6 +3,7 @@ package bench
 // Plays a trial's experiment around the commands and calls of its workers.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -137,20 +138,20 @@ func (b *Bench) Around(ctx context.Context, op *player.Op, perform func() player
 			b.skewClock(op)
 		}
 	case s == nil || p.IsPublisher():
-	case s.refusesPoll(p, step.Name):
+	case s.refusesPoll(p, step):
 		return p.Inject(faults.Refuse, faults.Before, step.Name)
-	case step.Writes:
+	case step.Writes || step.Request != "": // that may turn out to write
 		return b.aroundWrite(ctx, s, p, step, perform)
 	}
 	return perform()
 }
 
 func (b *Bench) aroundWrite(ctx context.Context, s *stage, p *player.Process, step *history.Step, perform func() player.Outcome) player.Outcome {
-	if s.OnlyFor != "" && p.Name != s.OnlyFor && step.Kind == history.Command && !s.tookJob.isSet() {
+	if s.OnlyFor != "" && p.Name != s.OnlyFor && step.Kind == history.Command && !step.MayHoldLocks && !s.tookJob.isSet() {
 		b.hold(s, player.StartTime+b.patience(), s.tookJob.Done())
 	}
 	attempt := 0
-	if s.holds(func() bool { return s.load.MayBeOfJob(keyOf(p), step) }) {
+	if step.Writes && s.holds(func() bool { return s.load.MayBeOfJob(keyOf(p), step) }) {
 		attempt = b.countAttempt(s, p, step)
 		b.schedule(s, p, step)
 		if s.strikes(p, step, true) {
@@ -305,7 +306,7 @@ func (b *Bench) holdHandler(ctx context.Context, s *stage, p *player.Process) {
 func (b *Bench) schedule(s *stage, p *player.Process, step *history.Step) {
 	s.mu.Lock()
 	isVictim, isFrozen, hasWorked := p == s.victim, s.isFrozen && !s.thawed.isSet(), s.hasWorked[p]
-	isPoll := s.queue.IsPoll(step.Name)
+	isPoll := s.queue.IsBesideJob(step)
 	freezes := isVictim && s.AtNextWrite && !s.isFrozen && !isPoll
 	races := s.Races && (s.victim != nil || s.At == "") && !hasWorked && !isPoll && !s.isFutile[step.Name] && step.Kind == history.Command
 	s.mu.Unlock()
@@ -341,10 +342,11 @@ func (b *Bench) freeze(s *stage, p *player.Process, position faults.Position, po
 	})
 }
 
-func (s *stage) refusesPoll(p *player.Process, name string) bool {
+func (s *stage) refusesPoll(p *player.Process, step *history.Step) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	isTimer := s.queue.Idle.Sends(name) && !s.queue.IsPoll(name) && !s.queue.IsProtocol()
+	name := cmp.Or(step.Request, step.Name)
+	isTimer := (s.queue.Idle.Sends(name) || step.Request != "") && !s.queue.IsPoll(name) && !s.queue.IsProtocol()
 	if !s.RefusesPolls || s.over.isSet() || p.Index != 1 || name == "" || s.refused[name] || isTimer {
 		return false
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
@@ -47,6 +48,9 @@ func (b *Bench) load(trial *rows.Trial) (settled bool, err error) {
 			return false, err
 		}
 	}
+	if idle := player.ProcessOf(r.Workers()[0]); s.CutsConnections && idle != nil {
+		idle.Inject(faults.Partition, faults.Before, "the job is published")
+	}
 	b.log.noteStep(r.Now())
 	if trial.Outage {
 		err = b.whileWorkersAreDown(b.publish)
@@ -82,7 +86,7 @@ func (b *Bench) publish() error {
 	}
 	cause := "it has written nothing"
 	if slices.ContainsFunc(b.log.soFar(), func(s history.Step) bool { return s.Process == history.Publisher && s.Changes }) {
-		cause = "it has written its jobs, so let it close its MongoDB client and end"
+		cause = "it has written its jobs, so let it close its clients and end"
 	}
 	return fmt.Errorf("%w: the publisher has not exited within %v: %s%s", rig.ErrWorker, player.StartTime, cause, publisher.Stderr())
 }

@@ -1,6 +1,6 @@
 package bench
 
-// MongoDB as a Store.
+// MongoDB as a stores.Store.
 
 import (
 	"bytes"

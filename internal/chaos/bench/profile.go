@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
 	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
+	"github.com/fencepost-sim/fencepost/internal/chaos/stores"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 )
 
@@ -18,8 +19,10 @@ type Profile struct {
 	// unless the service has no data.
 	IsOneJobDone func(history.Data) bool
 
-	queue atomic.Pointer[queue.Description]
-	names mongocmd.Names
+	queue    atomic.Pointer[queue.Description]
+	names    mongocmd.Names
+	requests stores.Names
+	isSetUp  atomic.Bool // see Bench.prepareData
 
 	reads     history.Names
 	refreshes history.Names // the hosts that have got a refresh token

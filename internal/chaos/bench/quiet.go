@@ -4,6 +4,7 @@ package bench
 // has moved for longer than a lease, and goes on while the data lacks something.
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
@@ -20,14 +21,23 @@ func (b *Bench) Horizon() time.Duration {
 	if !b.Skips() {
 		return inRealTime
 	}
-	return min(2*time.Hour, maxSkips*b.maxSkip())
+	return min(b.longestLease(), maxSkips*b.maxSkip())
+}
+
+// longestLease is what a table waits for. Queues on Redis and PostgreSQL have leases of up to four
+// hours by default.
+func (b *Bench) longestLease() time.Duration {
+	if len(b.run.Servers) > 0 {
+		return 6 * time.Hour
+	}
+	return 2 * time.Hour
 }
 
 // TakeoverLimit is how long a trial waits for a lease that is not known yet.
 func (b *Bench) TakeoverLimit() time.Duration {
 	limit := rig.SettleTime
 	if b.Skips() {
-		limit = 2 * time.Hour
+		limit = b.longestLease()
 	}
 	return max(limit, 2*b.service.Queue.Lease())
 }
@@ -60,7 +70,7 @@ func (b *Bench) awaitRest(trial *rows.Trial) (settled bool, err error) {
 	r, q := b.run, b.Queue()
 	limit := r.RecoveryLimit() + 2*b.patience() + b.TakeoverLimit() + time.Duration(2*rows.MaxAttempts+trial.Events)*(q.Takes+time.Second)
 	for deadline := r.Now() + limit; ; {
-		span := max(max(r.Lease(), b.log.soFar().Takeover(), q.Takes)*3/2, b.sweepTime())
+		span := max(max(r.Lease(), b.log.soFar().Takeover(q.IsTakeover), q.Takes)*3/2, b.sweepTime())
 		if trial.Experiment.OnlyFor != "" { // its data is not judged
 			span = minQuiet
 		}
@@ -75,9 +85,17 @@ func (b *Bench) awaitRest(trial *rows.Trial) (settled bool, err error) {
 		}
 		hasResumed := func() bool { return b.log.times().active > last }
 		// A timer that the last skip has made due fires only now, so the wait is never zero.
-		if err := b.linger(max(patience, minQuiet), 2*rig.SettleTime, hasResumed); err != nil || !hasResumed() {
-			return true, err // the comparison says what is missing
+		if err := b.linger(max(patience, minQuiet), 2*rig.SettleTime, hasResumed); err != nil {
+			return false, err
 		}
+		if hasResumed() {
+			continue
+		}
+		if waited := r.Now() - last; trial.IsComplete != nil && waited < min(patience, b.Horizon()) {
+			b.cutShort = fmt.Sprintf("the job has not ended, but only %v of %v could be skipped, since the workers or the machine were busy",
+				waited.Round(time.Second), b.Horizon())
+		}
+		return true, nil // the comparison says what is missing
 	}
 }
 

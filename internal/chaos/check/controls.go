@@ -5,6 +5,7 @@ package check
 // handler has then worked once. The other control, workers without a job, is queue.Idle.
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
@@ -48,6 +49,8 @@ func (r *Reference) mayExcuse(h harm) bool {
 	switch {
 	case r.isOfLock(h):
 		proposal = true
+	case h.subject == h.source && q.MayVary(h.source): // a log that the queue writes at each end
+		proposal = !h.isMissing()
 	case h.subject == h.source: // a log of attempts, or a retry that is a new job
 		proposal = h.kind == Undone && slices.ContainsFunc(r.runs[0].Data.Records, func(record history.Record) bool { return record.Source == h.source })
 	default:
@@ -84,9 +87,9 @@ func (r *Reference) isControl(run *history.Run) bool {
 	}
 	work := run.Trace.Work()
 	isRepeated := func(step history.Step) bool {
-		return q.IsEffect(&step) && work.CountOf(step.Name) > q.Life.CountOf(step.Name)
+		return (q.IsEffect(&step) || slices.ContainsFunc(step.Sources(), q.IsLinked)) && work.CountOf(step.Name) > q.Life.CountOf(step.Name)
 	}
-	isStuck := func(h harm) bool { return r.lacksEnd(h) && !r.mayExcuse(h) }
+	isStuck := func(h harm) bool { return r.isStuck(h, run.Trace) && !r.mayExcuse(h) }
 	return !slices.ContainsFunc(q.Life, isRepeated) && !slices.ContainsFunc(r.compare(run.Data), isStuck)
 }
 
@@ -95,7 +98,7 @@ func (r *Reference) isControl(run *history.Run) bool {
 func (r *Reference) addShown(control *history.Run, shown map[string]bool) {
 	q, work := r.q, control.Trace.Work()
 	for _, h := range r.compare(control.Data) {
-		if r.mayExcuse(h) && (q.Has(h.source) || writesTo(work, h.source) <= writesTo(q.Life, h.source)) {
+		if r.mayExcuse(h) && (q.Has(h.source) || q.MayVary(h.source) || writesTo(work, h.source) <= writesTo(q.Life, h.source)) {
 			shown[r.entryOf(h)] = true
 		}
 	}
@@ -109,7 +112,7 @@ func (r *Reference) addShown(control *history.Run, shown map[string]bool) {
 
 func writesTo(work history.Trace, source string) (count int) {
 	for _, step := range work {
-		if step.Collection == source {
+		if slices.Contains(step.Sources(), source) {
 			count++
 		}
 	}
@@ -125,11 +128,15 @@ func (r *Reference) harmsOf(data history.Data, isExcused excuses) (harms []harm,
 			harms = append(harms, h)
 		}
 	}
-	return harms, excused
+	return harms, append(excused, r.ofRecovery(data)...)
 }
 
-// lacksEnd reports whether a harm is a job that has not had its last write.
-func (r *Reference) lacksEnd(h harm) bool {
+// isStuck reports whether a harm shows a job that has not had its last write. If the queue keeps no
+// record of a job that is compared, the trace must show that write.
+func (r *Reference) isStuck(h harm, trace history.Trace) bool {
+	if r.q.IsRelayed && h.isMissing() && trace.Work().CountOf(cmp.Or(r.q.Finish, r.q.LastEffect)) == 0 {
+		return true
+	}
 	return h.source == r.q.Jobs && h.isMissing() && (h.subject == h.source || r.q.Final[topField(h.source, h.subject)])
 }
 

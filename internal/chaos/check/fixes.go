@@ -17,6 +17,9 @@ import (
 
 const fencedEnd = "a fenced end: let each claim store a new token, and put that token into the filter of every later write to the job"
 
+const durableClaim = "let one atomic claim keep the job in the store, under a lease, until its handler has succeeded, and allow " +
+	"several attempts. A library may have an option for that, such as a late acknowledgement"
+
 const stableKey = "an idempotency key that stays the same across attempts, such as the job's ID with the call's name"
 
 const onceOnly = "one transaction for this write and the job's end, or store the job's ID with the same update, and filter by its absence"
@@ -39,6 +42,9 @@ var fixes = map[string]string{
 // fixOf takes a finding with its row, and returns "" if no fix fits.
 func fixOf(f *Finding, row *Row, harms []harm, q *queue.Description) string {
 	key, subject, run := f.Kind, f.Subject, row.Run
+	if q.IsRelayed && (key == Convergence || key == NextAttempt) {
+		return durableClaim
+	}
 	if subject == "" {
 		return fixes[key]
 	}
@@ -48,16 +54,16 @@ func fixOf(f *Finding, row *Row, harms []harm, q *queue.Description) string {
 	reuse := relationOf(run.Data, subject, outbound.ReusedKey)
 	call := relationOf(run.Data, subject, outbound.New).Call
 	isCall := state.HostOf(subject) != ""
-	isUsual := slices.ContainsFunc(q.Life, func(s history.Step) bool { return s.Collection == h.source })
+	isUsual := slices.ContainsFunc(q.Life, func(s history.Step) bool { return slices.Contains(s.Sources(), h.source) })
 	switch {
 	case key == Extra:
 		return fmt.Sprintf("if it undoes the job's work, send it only when no attempt will follow. If it only reports the error, give --ignore %q", subject)
 	case fault == faults.Conflict && state.HostOf(row.Trial.Step) != "" && key != Doubled:
 		return "try again after the status 409: it says that a request with this key is still running, and may well succeed"
 	case h.isMissing() && row.has(Convergence, ""): // the work is missing because no attempt follows
-		return fixes[Convergence]
+		return fixOf(&Finding{Kind: Convergence}, row, harms, q)
 	case key == Doubled && run.Trace.FirstFault() < 0 && !q.IsProtocol():
-		return fixes[NextAttempt] + ". If only one process ever runs, give --workers 1"
+		return fixOf(&Finding{Kind: NextAttempt}, row, harms, q) + ". If only one process ever runs, give --workers 1"
 	case !isCall && !isUsual:
 		return fmt.Sprintf("only a fault leads to this write. If it only notes the error, give --ignore %s", subject)
 	case !isCall && h.risesByOne:

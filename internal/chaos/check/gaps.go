@@ -38,7 +38,7 @@ const unchecked = "unchecked "
 // whyNotAtStake says what each guarantee needs.
 var whyNotAtStake = map[string]string{
 	Convergence: "no job has had to recover from a fault",
-	Fencing: "no other worker has taken the job of a frozen one; if the lease is over two hours, give --describe lease=DURATION, " +
+	Fencing: "no other worker has taken the job of a frozen one; if the lease is longer than the table waits, give --describe lease=DURATION, " +
 		"and if only one process ever runs, --workers 1",
 	NextAttempt: "no fault has left work for a next attempt, as when a job takes a single write; let the handler's effects show",
 }
@@ -120,7 +120,7 @@ func (e *Evidence) gapsOfData() (all []Gap) {
 	}
 	for _, jobs := range []int{1, rows.Batch} {
 		if want := e.References[jobs]; want != nil {
-			add("it differs between runs without faults", slices.Concat(want.varying, want.unsteady)...)
+			add("it differs between runs without faults", want.varying...)
 			add("both a job and idle workers write it", want.sharedWithIdle()...)
 		}
 	}
@@ -138,7 +138,7 @@ func (r *Reference) sharedWithIdle() (names []string) {
 		for _, step := range first.Trace.Work() {
 			for _, c := range step.Changed {
 				for _, field := range c.Fields {
-					if _, isDate := record.Dates[field]; c.RecordID == record.RecordID && !isDate && r.q.Idle.Writes(&record, field) {
+					if _, isDate := record.Dates[field]; c.RecordID == record.RecordID && !isDate && !r.q.IsLeftOut(c.Source) && r.q.Idle.Writes(&record, field) {
 						names = append(names, c.Source+"."+field)
 					}
 				}

@@ -93,7 +93,7 @@ func (e *Evidence) checkGuarantees(row *Row, harms []harm, isRefused bool) {
 		return
 	}
 	want := e.References[1]
-	switch stuck := slices.IndexFunc(harms, want.lacksEnd); {
+	switch stuck := slices.IndexFunc(harms, func(h harm) bool { return want.isStuck(h, run.Trace) }); {
 	case !run.Settled:
 		row.check(Convergence, "the workers have not come to rest")
 	case stuck >= 0:
@@ -124,14 +124,14 @@ func staleChange(trace history.Trace, q *queue.Description) string {
 		case step.InTransaction && step.Name != history.Commit:
 		case !step.IsBy(holder):
 			for _, c := range step.Changed {
-				if c.Source == q.Jobs || slices.Contains(q.Locks, c.Source) || (rival == "" && q.Has(c.Source)) {
+				if c.Source == q.Jobs || slices.Contains(q.Locks, c.Source) || ((rival == "" || q.IsRelayed) && q.Has(c.Source)) {
 					taken[c.RecordID] = append(taken[c.RecordID], c.Fields...)
 				}
 			}
 			rival = step.Process
 		case q.IsClaim(step.Name): // it holds the job again
 			return ""
-		case !q.IsPoll(step.Name):
+		case !q.IsBesideJob(&step):
 			overwrites := func(c history.Change) bool {
 				fields, isTaken := taken[c.RecordID]
 				return isTaken && !c.Creates && (c.Deletes || slices.ContainsFunc(c.Fields, func(field string) bool {
@@ -158,7 +158,7 @@ func checkNextAttempt(row *Row, q *queue.Description, isMissing bool) {
 	case problem != "":
 		row.check(NextAttempt, problem)
 	case fault < 0:
-	case slices.ContainsFunc(trace[fault:].Work(), func(s history.Step) bool { return !s.IsBy(&trace[fault]) || q.IsClaim(s.Name) }):
+	case slices.ContainsFunc(trace[fault:].Work(), func(s history.Step) bool { return (!s.IsBy(&trace[fault]) && q.IsTakeover(&s)) || q.IsClaim(s.Name) }):
 		row.check(NextAttempt, "")
 	case isMissing && trace.Work().CountOf(q.Finish) == 0:
 		row.check(NextAttempt, "no worker has taken the job again")
@@ -181,7 +181,7 @@ func startsTwice(trace history.Trace, q *queue.Description, lease time.Duration)
 		}
 		own, key := takes[step.Actor()], [2]string{step.Actor(), step.Name}
 		isVictim := fault >= 0 && step.IsBy(&trace[fault])
-		isTake := q.IsClaim(step.Name) || (!isVictim && (len(own) == 0 || step.Name == own[0].Name))
+		isTake := q.IsClaim(step.Name) || (!isVictim && q.IsTakeover(&step) && (len(own) == 0 || step.Name == own[0].Name))
 		if isTake && step.Kind == history.Command && step.Changes {
 			takes[step.Actor()] = append(own, step)
 		}
@@ -212,19 +212,19 @@ func lostWhileClosing(trace history.Trace, q *queue.Description, lease time.Dura
 	fault := trace.FirstFault()
 	holder, before := &trace[fault], trace[:fault].Work()
 	isRenewal := func(s history.Step) bool { return q.Renews(&s) && s.At-before[0].At >= lease/10 }
-	if !slices.ContainsFunc(before, isRenewal) || slices.ContainsFunc(before, func(s history.Step) bool { return !s.IsBy(holder) }) {
+	if !slices.ContainsFunc(before, isRenewal) || slices.ContainsFunc(before, func(s history.Step) bool { return !s.IsBy(holder) && q.IsTakeover(&s) }) {
 		return ""
 	}
 	rival := ""
 	for _, step := range trace[fault:] {
 		switch {
 		case !step.IsBy(holder):
-			if step.IsWork() && rival == "" {
+			if step.IsWork() && q.IsTakeover(&step) && rival == "" {
 				rival = step.Process
 			}
 		case rival == "" && step.IsWork() && q.Has(step.Collection) && before.CountOf(step.Name) == 0: // it has released the job
 			return ""
-		case rival != "" && step.Writes && !step.IsBackground && !q.IsClaim(step.Name) && !q.IsPoll(step.Name):
+		case rival != "" && step.Writes && !step.IsBackground && !q.IsClaim(step.Name) && !q.IsBesideJob(&step):
 			return fmt.Sprintf("%s has stopped renewing its lease at SIGTERM, and sent %q after %s had taken the job", step.Process, step.Name, rival)
 		}
 	}

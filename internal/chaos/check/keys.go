@@ -113,7 +113,9 @@ func harmsOfRefusal(run *history.Run, q *queue.Description, harms []harm) []harm
 	before := run.Trace[:run.Trace.FirstRefusal()]
 	retry := before[max(0, before.FirstFault()):]
 	return append(refusals(run.Data), slices.DeleteFunc(harms, func(h harm) bool {
-		isCause := func(s history.Step) bool { return s.Changes && (s.Name == h.source || s.Collection == h.source) }
+		isCause := func(s history.Step) bool {
+			return s.Changes && (s.Name == h.source || slices.Contains(s.Sources(), h.source))
+		}
 		return h.kind != Doubled || q.Has(h.source) || !slices.ContainsFunc(retry, isCause)
 	})...)
 }

@@ -35,9 +35,9 @@ type Reference struct {
 	form    *outcome.Form
 	want    *outcome.Snapshot
 	// compared has the sources that have a record. unsteady has the sources in which even the runs
-	// without faults differ, and varying the fields.
+	// without faults differ. varying has those sources and the fields that differ, but for claimed.
 	compared, unsteady, varying []string
-	// claimed has the varying fields that only a claim writes, such as the name of the worker.
+	// claimed has what varies and only the queue writes, such as the name of the worker.
 	claimed []string
 	// due has the fields that have a date in the future.
 	due map[string]bool
@@ -57,7 +57,7 @@ func NewReference(runs []*history.Run, ignored *outcome.Ignored, q *queue.Descri
 			r.due[field] = r.due[field] || remaining > time.Minute // an earlier date is only the last lease
 		}
 	}
-	if q.Jobs != "" && !ignored.Has(q.Jobs) { // its jobs may all be deleted
+	if q.Jobs != "" && !ignored.Has(q.Jobs) && !q.IsLeftOut(q.Jobs) { // its jobs may all be deleted
 		r.compared = append(r.compared, q.Jobs)
 	}
 	samples[0].Axis = outcome.Plain
@@ -67,10 +67,21 @@ func NewReference(runs []*history.Run, ignored *outcome.Ignored, q *queue.Descri
 	r.unsteady = learned[0].Varying
 	slices.Sort(r.compared)
 	r.compared = slices.DeleteFunc(slices.Compact(r.compared), func(source string) bool { return slices.Contains(r.unsteady, source) })
+	for _, source := range r.unsteady {
+		if r.isBookkeeping(source, q.MayVary(source)) {
+			r.claimed = append(r.claimed, source)
+		} else {
+			r.varying = append(r.varying, source)
+		}
+	}
 	_, _, fields := form.Normalized()
 	for _, field := range fields {
-		top := topField(q.Jobs, field)
-		if r.isBookkeeping(top, q.Claimed[top] && !q.Results[top]) {
+		source := q.Jobs
+		if q.IsRelayed {
+			source = cmp.Or(SourceOf(field, slices.Concat(r.compared, r.unsteady)), source)
+		}
+		top := topField(source, field)
+		if r.isBookkeeping(top, (q.Claimed[top] && !q.Results[top]) || q.MayVary(source)) {
 			r.claimed = append(r.claimed, top)
 		} else {
 			r.varying = append(r.varying, field)
@@ -84,7 +95,7 @@ func NewReference(runs []*history.Run, ignored *outcome.Ignored, q *queue.Descri
 func (r *Reference) listingOf(data history.Data) outcome.Listing {
 	listing := outcome.Listing{Start: data.Start, Lasted: data.Lasted, Records: slices.Clone(data.Calls)}
 	for _, stored := range data.Records {
-		if r.q.IsLeftOut(stored.Source) {
+		if r.q.IsLeftOut(stored.Source) || slices.Contains(r.ofRecovery(data), stored.Source) {
 			continue
 		}
 		fields := map[string]json.RawMessage{}
@@ -101,9 +112,15 @@ func (r *Reference) listingOf(data history.Data) outcome.Listing {
 	return listing
 }
 
+// ofRecovery names the sources that are left out because only the queue's recovery writes them.
+func (r *Reference) ofRecovery(data history.Data) []string {
+	return slices.DeleteFunc(slices.Clone(data.OfRecovery), func(source string) bool { return !r.isBookkeeping(source, true) })
+}
+
 // IsSteady reports whether the runs without faults are alike.
 func (r *Reference) IsSteady() bool {
-	return len(r.unsteady) == 0 && !slices.ContainsFunc(r.runs, func(run *history.Run) bool { return len(run.Trace.Work()) == 0 })
+	isOfService := func(source string) bool { return slices.Contains(r.varying, source) }
+	return !slices.ContainsFunc(r.unsteady, isOfService) && !slices.ContainsFunc(r.runs, func(run *history.Run) bool { return len(run.Trace.Work()) == 0 })
 }
 
 // topField cuts the name of a nested field down to its collection and its first part.
@@ -200,6 +217,16 @@ func (r *Reference) dueLater(data history.Data) string {
 		}
 	}
 	return ""
+}
+
+// SourceOf returns the collection or the call that a subject belongs to, or "".
+func SourceOf(subject string, sources []string) (source string) {
+	for _, each := range sources {
+		if IsWithin(subject, each) && len(each) > len(source) {
+			source = each
+		}
+	}
+	return source
 }
 
 // IsWithin reports whether a subject is a source or a field, or a part of it.

@@ -24,6 +24,7 @@ type Clock struct {
 	mu       sync.Mutex
 	busy     int
 	sleepers map[*sleeper]struct{}
+	answers  map[*answer]struct{}
 	conns    map[*watchedConn]struct{}
 	machine
 }
@@ -89,7 +90,7 @@ func (c *Clock) Skip(span time.Duration) (hasSkipped bool) {
 	}
 	c.findSocketWaits()
 	c.offset.Add(int64(span))
-	c.announce()
+	c.announce(c.giveDueAnswers)
 	for s := range c.sleepers {
 		s.timer.Reset(s.until.Sub(c.Now()))
 	}

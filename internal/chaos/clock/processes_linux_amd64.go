@@ -235,13 +235,15 @@ func (p *process) readThread(thread int, name string) []byte {
 	return readShort(unix.AT_FDCWD, fmt.Sprintf("/proc/%d/task/%d/%s", p.id, thread, name), make([]byte, 160))
 }
 
-// announce gives each process the new offset, and only then ends the waits that are due.
-func (c *Clock) announce() {
+// announce gives each process the new offset, calls answer, and only then ends the waits that are
+// due.
+func (c *Clock) announce(answer func()) {
 	for _, p := range c.processes {
 		if p.offsetAt != 0 {
 			_ = p.setOffset(c.Skipped()) // it may have exited
 		}
 	}
+	answer()
 	for _, p := range c.processes {
 		for _, w := range p.waits {
 			c.schedule(p, w)

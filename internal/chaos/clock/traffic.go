@@ -53,6 +53,14 @@ func ExpectSilence(conn net.Conn) {
 	}
 }
 
+// ExpectAnswer says that a request on a watched connection is about to be served, although it was
+// read earlier.
+func ExpectAnswer(conn net.Conn) {
+	if watched, ok := conn.(*watchedConn); ok {
+		watched.askedAt.Store(time.Now().UnixNano())
+	}
+}
+
 func (w *watchedConn) Read(p []byte) (int, error) {
 	w.isReading.Store(true)
 	n, err := w.Conn.Read(p)

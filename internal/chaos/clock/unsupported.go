@@ -26,6 +26,6 @@ func (*Clock) Err() error { return nil }
 
 func (*Clock) isIdle() bool     { return false }
 func (*Clock) findSocketWaits() {}
-func (*Clock) announce()        {}
+func (*Clock) announce(func())  {}
 
 func hasUnreadBytes(net.Conn) bool { return false }

@@ -50,6 +50,8 @@ type Data struct {
 	Lasted time.Duration
 	// Unlisted names the collections and calls that could not be listed.
 	Unlisted []string
+	// OfRecovery names the sources of elements that only a fault has led the queue to write.
+	OfRecovery []string
 	// Due says how far a date of a job lies in the future, by its collection and field. That of a
 	// TTL index is left out.
 	Due map[string]time.Duration
@@ -65,6 +67,8 @@ type Record struct {
 	Dates  map[string]time.Time
 	// IsOfLoad says that the publisher or a job has created it.
 	IsOfLoad bool
+	// IsElement says that it has no fields of its own, as a counter or an item of a list.
+	IsElement bool
 	// Stored is the store's own encoding, from which it can restore the record.
 	Stored []byte
 }

@@ -36,7 +36,7 @@ type StepKind int
 
 // The kinds of step.
 const (
-	Command      StepKind = iota // to MongoDB
+	Command      StepKind = iota // to a store
 	Call                         // to an outside service, or to HandlerVariable
 	HandlerStart                 // comes before the first call or write of a handler
 	Injection                    // of a fault
@@ -61,6 +61,11 @@ type Step struct {
 	// names one document. Fields has the top-level fields that an update removes or gives a value.
 	Collection, ID string
 	Fields         []string
+	// Request is the signature of a request to Redis or PostgreSQL, and otherwise empty. Such a step
+	// may change several sources, of which Collection is the queue's, if there is one. MayHoldLocks
+	// says that its transaction has begun with an earlier request.
+	Request      string
+	MayHoldLocks bool
 	// Target is the ID of the only record that the command can change, as its store has it, or nil.
 	Target any
 	// Changed has the records that the store says the command has changed.
@@ -94,6 +99,10 @@ type Change struct {
 	// Fields has the top-level fields that have got another value, or lost theirs.
 	Fields           []string
 	Creates, Deletes bool
+	// Transitions has the fields that have gone from one word to another, as in "status=paid".
+	Transitions []string
+	// IsElement is that of the record.
+	IsElement bool
 	// Shape and Values describe a created record: its fields with their constant words, and the
 	// values that may be the key of another record.
 	Shape  string
@@ -103,6 +112,19 @@ type Change struct {
 // IsWork reports whether a worker has moved a job on with the step: by a change, or by a call.
 func (s *Step) IsWork() bool {
 	return !s.IsBackground && s.Process != Publisher && (s.Changes || (s.Kind == Call && s.Writes))
+}
+
+// Sources names the collections that the step writes.
+func (s *Step) Sources() (sources []string) {
+	if s.Collection != "" {
+		sources = append(sources, s.Collection)
+	}
+	for _, c := range s.Changed {
+		if s.Request != "" && !slices.Contains(sources, c.Source) {
+			sources = append(sources, c.Source)
+		}
+	}
+	return sources
 }
 
 // Actor identifies the operating-system process of the step.
@@ -244,14 +266,15 @@ func (t Trace) Retried() *Step {
 }
 
 // Takeover returns how long the job of the first fault's worker has waited for another process, or
-// zero. It counts from that worker's last change of the record that is taken.
-func (t Trace) Takeover() time.Duration {
+// zero. It counts from that worker's last change of the record that is taken. takes says which steps
+// can take a job.
+func (t Trace) Takeover(takes func(*Step) bool) time.Duration {
 	fault := t.FirstFault()
 	if fault < 0 {
 		return 0
 	}
 	for _, next := range t[fault:].Work() {
-		if next.IsBy(&t[fault]) {
+		if next.IsBy(&t[fault]) || !takes(&next) {
 			continue
 		}
 		isTaken := func(c Change) bool {

@@ -136,7 +136,7 @@ func (r *Run) AwaitWorkers() error {
 		r.noticeForeignPolls()
 		unready = r.UnreadyWorker()
 		if unready != nil && r.options.Hint != nil && time.Since(began) > hintTime && unready.IsGuarded && !r.hasConnectedWorker() {
-			r.options.Hint(fmt.Sprintf("%s has sent no command to MongoDB yet: %s", unready.Name, r.ConnectAdvice()))
+			r.options.Hint(fmt.Sprintf("%s has sent no command to %s yet: %s", unready.Name, r.StoreNames(), r.ConnectAdvice()))
 		}
 		return unready == nil
 	})
@@ -145,7 +145,7 @@ func (r *Run) AwaitWorkers() error {
 	}
 	cause := "it has connected, but neither polls a collection nor waits on a change stream"
 	if p := unready.Running(); p == nil || !p.HasSentCommand() {
-		cause = "it has sent no command to MongoDB: " + r.ConnectAdvice()
+		cause = "it has sent no command to " + r.StoreNames() + ": " + r.ConnectAdvice()
 	}
 	return fmt.Errorf("%w: %s is not ready after %v: %s%s", rig.ErrWorker, unready.Name, r.ReadyTime(), cause, unready.Stderr())
 }

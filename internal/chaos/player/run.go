@@ -43,6 +43,8 @@ type Options struct {
 	Workload scenarios.Workload
 	// Names, if set, is shared with the other runs of the service.
 	Names *mongocmd.Names
+	// Relay is needed with Stores.
+	Relay Relay
 	// HasTrials says that the publisher runs once for each load, and that the service's data is
 	// compared.
 	HasTrials bool
@@ -75,7 +77,7 @@ type Director interface {
 type Op struct {
 	Process *Process
 	Step    *history.Step
-	// Exchange is nil for a call.
+	// Exchange is nil but for MongoDB.
 	Exchange *rig.Exchange
 }
 
@@ -86,15 +88,17 @@ type Run struct {
 	// Faults waits for injection points, and Drops for notifications.
 	Faults, Drops FaultQueue
 
-	options  Options
-	director Director
-	upgrades []atomic.Int64 // by worker; see Upgrade
-	workers  atomic.Int64   // see LimitWorkers
-	started  int            // the workers that StartWorkers has started
+	options   Options
+	director  Director
+	publisher *rig.Program
+	upgrades  []atomic.Int64 // by worker; see Upgrade
+	workers   atomic.Int64   // see LimitWorkers
+	started   int            // the workers that StartWorkers has started
 
 	busy  sync.RWMutex // read-held during recorded operations; write-held between rounds
 	sayMu sync.Mutex
 
+	isSettingUp      atomic.Bool
 	handlerCalls     atomic.Int64
 	usesTransactions atomic.Bool
 	hasLongPolls     atomic.Bool
@@ -112,7 +116,7 @@ type Run struct {
 func Start(ctx context.Context, options Options, workers int, director Director) (*Run, error) {
 	if s := options.Service; !s.IsBuiltIn() || options.HasTrials {
 		options.Network = &rig.Network{
-			Routes: &s.Routes, Settings: slices.Concat(s.Workers, []string{s.Publisher, s.Load}, os.Environ()),
+			Routes: &s.Routes, Settings: slices.Concat(s.Workers, []string{s.Publisher, s.Load, s.Setup}, os.Environ()),
 			URIVariable: s.URIVariable, Unguarded: s.Unguarded,
 		}
 	}

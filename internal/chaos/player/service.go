@@ -5,9 +5,11 @@ package player
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/builtin"
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
@@ -17,7 +19,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 )
 
-// Service is a worker of a queue on MongoDB, in any language. It runs until SIGTERM, and is
+// Service is a worker of a queue, in any language. It runs until SIGTERM, and is
 // restarted if it exits.
 type Service struct {
 	// Workers are shell commands. Several are assigned round-robin, like the versions in a rolling
@@ -33,6 +35,8 @@ type Service struct {
 	// Publisher is a shell command that publishes the events of one trial and exits, in place of
 	// Events. See EventsVariable.
 	Publisher string
+	// Setup is a shell command that prepares an empty database, as migrations do.
+	Setup string
 	// Routes says how its outside calls arrive, and who answers them.
 	Routes provider.Routes
 	// Queue corrects what is proposed of a foreign queue.
@@ -42,6 +46,9 @@ type Service struct {
 	// URIVariable is the environment variable in which the programs expect the connection string.
 	// Without it they get all the usual ones.
 	URIVariable string
+	// RedisVariables and PostgresVariables get the connection string of a private server. Without
+	// any, there is no such server.
+	RedisVariables, PostgresVariables []string
 	// Concurrency is how many handlers of a topic a worker may run at once. Zero means unknown.
 	Concurrency int
 	// Unguarded accepts that its direct connections may reach real servers.
@@ -66,16 +73,38 @@ func (r *Run) addPrograms(workers int) {
 		}
 	}
 	if s.IsBuiltIn() || len(s.Events) > 0 {
-		r.Add(history.Publisher, r.builtInCommand).RunsOnce = r.options.HasTrials
+		r.publisher = r.Add(history.Publisher, r.builtInCommand)
+		r.publisher.RunsOnce = r.options.HasTrials
 		return
 	}
-	publisher := r.Add(history.Publisher, func(p *rig.Process) *exec.Cmd { return r.shellCommand(p, cmp.Or(s.Load, s.Publisher)) })
-	publisher.IsGuarded = true
-	publisher.RunsOnce = s.Publisher != ""
+	r.publisher = r.Add(history.Publisher, func(p *rig.Process) *exec.Cmd { return r.shellCommand(p, cmp.Or(s.Load, s.Publisher)) })
+	r.publisher.IsGuarded = true
+	r.publisher.RunsOnce = s.Publisher != ""
+}
+
+// setupTime is how long Service.Setup may take.
+const setupTime = 10 * time.Minute
+
+// SetUp runs Service.Setup before any other program has started. It is guarded as a publisher is.
+func (r *Run) SetUp() error {
+	setup := r.Add(history.Publisher, func(p *rig.Process) *exec.Cmd { return r.shellCommand(p, r.options.Service.Setup) })
+	setup.IsGuarded = true
+	setup.RunsOnce = true
+	r.isSettingUp.Store(true)
+	defer r.isSettingUp.Store(false)
+	setup.Start()
+	inTime, err := r.Wait(setupTime, setup.IsDone)
+	switch {
+	case errors.Is(err, rig.ErrPublisher):
+		return fmt.Errorf("%w: the command of --setup has failed%s", rig.ErrWorker, setup.Stderr())
+	case err == nil && !inTime:
+		return fmt.Errorf("%w: the command of --setup has not exited within %v; let it close its connections%s", rig.ErrWorker, setupTime, setup.Stderr())
+	}
+	return err
 }
 
 // Publisher returns the program that publishes.
-func (r *Run) Publisher() *rig.Program { return r.Programs[len(r.Programs)-1] }
+func (r *Run) Publisher() *rig.Program { return r.publisher }
 
 // Workers returns the other programs, as far as LimitWorkers allows.
 func (r *Run) Workers() []*rig.Program { return r.Programs[:r.workers.Load()] }

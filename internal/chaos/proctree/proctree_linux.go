@@ -36,8 +36,9 @@ func Start(command *exec.Cmd) (*Tree, error) {
 	command.ExtraFiles = append(command.ExtraFiles, theirs)
 	command.Args = append([]string{reaperName, descriptor, command.Path}, command.Args...)
 	command.Path = "/proc/self/exe"
-	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a terminal's Ctrl-C must not reach it
-	if command.Cancel != nil {                                // a killed reaper would leave the descendants behind
+	command.SysProcAttr = cmp.Or(command.SysProcAttr, &syscall.SysProcAttr{})
+	command.SysProcAttr.Setpgid = true // a terminal's Ctrl-C must not reach it
+	if command.Cancel != nil {         // a killed reaper would leave the descendants behind
 		command.Cancel = t.askForKill
 	}
 	if err := errors.Join(command.Start(), theirs.Close()); err != nil {

@@ -102,8 +102,8 @@ func (c *Corrections) check(trace history.Trace) error {
 		if step.Writes && step.Process != history.Publisher {
 			steps = withOnce(steps, step.Name)
 		}
-		if step.Writes && step.Collection != "" {
-			collections = withOnce(collections, step.Collection)
+		if step.Writes {
+			collections = withOnce(collections, step.Sources()...)
 		}
 	}
 	for _, key := range []string{keyJobs, keyLocks, keyClaim, keyHandler, keyEnd} {
@@ -125,7 +125,7 @@ func (c *Corrections) check(trace history.Trace) error {
 func (d *Description) YAML(bookkeeping []string) string {
 	lists := map[string][]string{
 		keyJobs: slices.DeleteFunc(slices.Clone(d.Collections), func(collection string) bool {
-			return slices.Contains(d.Locks, collection) || d.IsLeftOut(collection)
+			return slices.Contains(d.Locks, collection) || (d.IsLeftOut(collection) && !d.structures[collection])
 		}),
 		keyLocks: d.Locks, keyClaim: d.Claims, keyHandler: d.Starts, keyEnd: d.Ends,
 		keyBookkeeping: d.Given.or(keyBookkeeping, slices.Concat(bookkeeping, d.LeftOut())),

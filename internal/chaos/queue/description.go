@@ -20,6 +20,8 @@ import (
 type Description struct {
 	// Foreign says why the workers do not follow the protocol. It is empty if they do.
 	Foreign string
+	// IsRelayed says that the queue is on Redis or PostgreSQL. See relayed.go.
+	IsRelayed bool
 	// Idle is what the workers do without a job.
 	Idle Idle
 	// Life has the steps of a job without faults, apart from those of the protocol. HasLife says
@@ -72,6 +74,10 @@ type Description struct {
 	polls     map[string]bool // the commands that are repeated without effect
 	polled    []string        // the collections of those
 	published map[string]bool // the collections that the publisher writes
+	// The following are set if IsRelayed is. structures has the sources of the queue that hold no
+	// data of the service, and linked the other sources that the queue's steps write. elements has
+	// the sources whose records are elements.
+	structures, linked, elements map[string]bool
 }
 
 // AssumedLease stands in for a service's lease until it has shown one.
@@ -114,7 +120,10 @@ func (d *Description) IsPublished(collection string) bool { return d.published[c
 // IsLeftOut reports whether the user has named a whole collection as the queue's record of
 // attempts.
 func (d *Description) IsLeftOut(collection string) bool {
-	entries, _ := d.Given.Bookkeeping()
+	entries, isGiven := d.Given.Bookkeeping()
+	if d.structures[collection] && (!isGiven || slices.Contains(entries, collection)) {
+		return true
+	}
 	return collection != d.Jobs && !d.published[collection] && (d.Given.isNamed(collection) || slices.Contains(entries, collection))
 }
 
@@ -125,6 +134,12 @@ func (d *Description) LeftOut() []string {
 
 // IsClaim reports whether a step takes a job.
 func (d *Description) IsClaim(name string) bool { return slices.Contains(d.Claims, name) }
+
+// IsTakeover reports whether a worker's step can show that it has taken another's job. A queue on
+// Redis or PostgreSQL has further steps before that, such as marking a job as stalled.
+func (d *Description) IsTakeover(step *history.Step) bool {
+	return !d.IsRelayed || d.IsClaim(step.Name) || (d.Life.CountOf(step.Name) > 0 && d.IsEffect(step))
+}
 
 // IsPoll reports whether workers repeat a command without effect.
 func (d *Description) IsPoll(name string) bool { return d.polls[name] }
@@ -139,7 +154,7 @@ func (d *Description) OnlyWatches() bool { return d.Watches && len(d.polls) == 0
 // as a handler's start.
 func (d *Description) IsEffect(step *history.Step) bool {
 	isOutside := step.Writes && step.Name != history.Commit && !d.Has(step.Collection)
-	return isOutside || slices.Contains(d.Given.lists[keyHandler], step.Name)
+	return isOutside || slices.Contains(d.Given.lists[keyHandler], step.Name) || slices.Contains(d.Starts, step.Name)
 }
 
 // Renews reports whether a step has changed what the claim has set, and is neither that claim nor a

@@ -5,6 +5,7 @@ package queue
 // by its name together with the records that it changes.
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
@@ -37,6 +38,9 @@ func (d Description) WithIdle(trace history.Trace) *Description {
 			continue
 		}
 		idle.names[step.Name] = true
+		if step.Request != "" { // it may get its name only later
+			idle.names[step.Request] = true
+		}
 		if step.Shape != "" {
 			idle.shapes[step.Shape] = true
 			idle.Sources = withOnce(idle.Sources, step.Name)
@@ -69,6 +73,17 @@ func (i *Idle) keepsChanging(c history.Change) {
 // Sends reports whether idle workers take a step with a name.
 func (i *Idle) Sends(name string) bool { return i.names[name] }
 
+// IsRoutine reports whether idle workers send a command too.
+func (d *Description) IsRoutine(step *history.Step) bool {
+	name := cmp.Or(step.Request, step.Name)
+	return d.Idle.names[name] || d.polls[name]
+}
+
+// IsBesideJob reports whether a command is a poll, or routine that no job needs.
+func (d *Description) IsBesideJob(step *history.Step) bool {
+	return d.IsPoll(step.Name) || (step.Request != "" && d.IsRoutine(step) && d.Life.CountOf(step.Name) == 0)
+}
+
 // Calls reports whether idle workers make a call of that shape.
 func (i *Idle) Calls(step *history.Step) bool { return i.shapes[step.Shape] }
 
@@ -100,7 +115,7 @@ func (d *Description) NewLoad(ignored *outcome.Ignored) *Load {
 
 // MayBeOfJob judges a step that has not run, or has changed nothing.
 func (l *Load) MayBeOfJob(process string, step *history.Step) bool {
-	isIdle := step.Kind == history.Command && (l.q.Idle.names[step.Name] || l.q.IsPoll(step.Name))
+	isIdle := step.Kind == history.Command && l.q.IsRoutine(step)
 	return !isIdle || l.keys[step.ID] || (l.holders[process] && (step.ID == "" || step.Creates))
 }
 
@@ -109,13 +124,15 @@ func (l *Load) Label(process string, step *history.Step) {
 	isPublished := step.Process == history.Publisher
 	switch {
 	case isPublished:
-		l.sources[step.Collection] = true
+		for _, source := range step.Sources() {
+			l.sources[source] = true
+		}
 	case l.isIgnored(step):
 		step.IsBackground = true
 	case len(step.Changed) == 0:
 		step.IsBackground = !l.MayBeOfJob(process, step) || (step.IsWide && l.q.Idle.names[step.Name])
 	default:
-		step.IsBackground = !slices.ContainsFunc(step.Changed, func(c history.Change) bool { return l.isOfJob(step.Name, c) })
+		step.IsBackground = !slices.ContainsFunc(step.Changed, func(c history.Change) bool { return l.isOfJob(step, c) })
 	}
 	if step.IsBackground || !step.Changes {
 		return
@@ -133,7 +150,8 @@ func (l *Load) Label(process string, step *history.Step) {
 // isIgnored holds for a collection that the user ignores, and for a step that keeps changing only
 // ignored fields. A job's own collection stays visible.
 func (l *Load) isIgnored(step *history.Step) bool {
-	if l.ignored.Has(step.Collection) {
+	sources := step.Sources()
+	if len(sources) > 0 && !slices.ContainsFunc(sources, func(source string) bool { return !l.ignored.Has(source) }) {
 		return !l.sources[step.Collection] && !l.q.Has(step.Collection)
 	}
 	isCompared := func(c history.Change) bool {
@@ -142,11 +160,11 @@ func (l *Load) isIgnored(step *history.Step) bool {
 	return l.ignored != nil && l.taken[step.Name] && len(step.Changed) > 0 && !slices.ContainsFunc(step.Changed, isCompared)
 }
 
-func (l *Load) isOfJob(name string, c history.Change) bool {
+func (l *Load) isOfJob(step *history.Step, c history.Change) bool {
 	const minID = 6 // a shorter key may equal a count by chance
 	q := l.q
-	if !q.Idle.names[name] && !q.IsPoll(name) { // a fault may fail a recurring job, in a way that the control has not shown
-		return !q.HasLife || !q.Has(c.Source) || c.Creates || l.own[c.RecordID] || q.Life.CountOf(name) > 0 || q.Touches(c.RecordID)
+	if !q.IsRoutine(step) { // a fault may fail a recurring job, in a way that the control has not shown
+		return !q.HasLife || !q.Has(c.Source) || c.Creates || l.own[c.RecordID] || q.Life.CountOf(step.Name) > 0 || q.Touches(c.RecordID)
 	}
 	switch {
 	case q.Idle.records[c.RecordID]:

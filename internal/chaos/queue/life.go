@@ -21,12 +21,20 @@ func (d Description) WithLife(runs []*history.Run, isOfProtocol func(collection 
 	d.published = map[string]bool{}
 	for _, step := range trace {
 		if step.Process == history.Publisher && step.Changes {
-			d.published[step.Collection] = true
+			for _, source := range step.Sources() {
+				d.published[source] = true
+			}
 		}
 	}
-	if d.IsProtocol() {
+	d.Starts = nil
+	first := slices.IndexFunc(work, func(step history.Step) bool { return step.Kind == history.Command })
+	d.IsRelayed = !d.IsProtocol() && first >= 0 && work[first].Request != ""
+	switch {
+	case d.IsProtocol():
 		d.learnProtocol(trace, work, isOfProtocol)
-	} else {
+	case d.IsRelayed:
+		d.learnRelayed(work)
+	default:
 		d.learnCollections(work)
 		d.learnEffects(work)
 		d.learnClaimAndEnd(work)
@@ -149,7 +157,7 @@ func (d *Description) learnClaimAndEnd(work history.Trace) {
 		if d.IsEffect(&step) {
 			break
 		}
-		if claims == nil || (d.IsPoll(step.Name) && len(d.Starts) > 0) {
+		if claims == nil || (d.IsPoll(step.Name) && len(d.Starts) > 0 && (!d.IsRelayed || step.Collection == d.Jobs)) {
 			claims = []string{step.Name}
 		}
 	}
@@ -160,7 +168,8 @@ func (d *Description) learnClaimAndEnd(work history.Trace) {
 		switch {
 		case d.IsEffect(&step):
 			ends = nil
-		case d.IsClaim(step.Name) || isHeartbeat || d.IsLeftOut(step.Collection):
+		case d.IsClaim(step.Name) || isHeartbeat || (d.IsLeftOut(step.Collection) && !d.structures[step.Collection]):
+		case d.IsRelayed && d.IsPoll(step.Name):
 		case step.Collection == d.Jobs && !step.Creates:
 			d.Finish = step.Name
 			fallthrough

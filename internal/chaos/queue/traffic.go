@@ -19,6 +19,8 @@ type Poll struct{ Name, Collection string }
 type repetition struct {
 	count, changes int
 	first, last    time.Duration
+	// waits says that it blocks until there is work, so it is a poll even if it comes only once.
+	waits bool
 }
 
 func (r repetition) interval() time.Duration {
@@ -57,12 +59,21 @@ func (t *Traffic) NoteChange(command Poll) {
 	}
 }
 
+// NoteWait marks a command that has been noted as one that waits for work.
+func (t *Traffic) NoteWait(command Poll) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	seen := t.sent[command]
+	seen.waits = true
+	t.sent[command] = seen
+}
+
 // Forget makes the commands of a job count for nothing, once it is done.
 func (t *Traffic) Forget(now time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for command, seen := range t.sent {
-		t.sent[command] = repetition{count: 1, changes: min(1, seen.changes), first: now, last: seen.last}
+		t.sent[command] = repetition{count: 1, changes: min(1, seen.changes), first: now, last: seen.last, waits: seen.waits}
 	}
 }
 
@@ -83,7 +94,7 @@ func (t *Traffic) has(matches func(Poll, repetition) bool) bool {
 func (t *Traffic) IsPolling(d *Description) bool {
 	return t.has(func(command Poll, seen repetition) bool {
 		hasJob := seen.changes > 0 && d.Life.CountOf(command.Name) > 0
-		return hasJob || seen.count > minPolls || (seen.count > 1 && (d.idle == nil || slices.Contains(d.idle, command)))
+		return hasJob || seen.waits || seen.count > minPolls || (seen.count > 1 && (d.idle == nil || slices.Contains(d.idle, command)))
 	})
 }
 
@@ -98,7 +109,8 @@ func (t *Traffic) IsStarting(d *Description, now time.Duration) bool {
 // HasStoppedPolling reports whether one of the process's polls is long overdue.
 func (t *Traffic) HasStoppedPolling(d *Description, now time.Duration) bool {
 	return t.has(func(command Poll, seen repetition) bool {
-		return d.polls[command.Name] && seen.count > 1 && now-seen.last > max(d.Lease, 3*seen.interval())
+		isExpected := d.polls[command.Name] && !seen.waits && (!d.IsRelayed || slices.Contains(d.claimRequests(), command.Name))
+		return isExpected && seen.count > 1 && now-seen.last > max(d.Lease, 3*seen.interval())
 	})
 }
 
@@ -142,7 +154,7 @@ func RoutineOf(workers []*Traffic, now time.Duration, hasOwnPublisher bool) Rout
 				return nil
 			}
 			isRepeated := seen.count >= minPolls || seen.changes > 1
-			if isRepeated && seen.last-seen.first >= window/2 && seen.changes >= routine[command].changes {
+			if seen.waits || (isRepeated && seen.last-seen.first >= window/2 && seen.changes >= routine[command].changes) {
 				routine[command] = seen
 			}
 		}
@@ -167,7 +179,7 @@ func (r Routine) Describe(whyForeign string, given Corrections) *Description {
 	for command, seen := range r {
 		d.idle = append(d.idle, command)
 		interval = min(interval, seen.interval())
-		if seen.count-seen.changes >= minPolls {
+		if seen.waits || seen.count-seen.changes >= minPolls {
 			d.Collections = withOnce(d.Collections, command.Collection)
 			d.polls[command.Name] = true
 		}

@@ -109,7 +109,12 @@ func (p *Process) route(to netip.AddrPort) netip.AddrPort {
 	}
 	if isMongoPort(to.Port(), append(slices.Clip(r.options.Network.Settings), r.options.URI)) {
 		r.Fail(fmt.Errorf("%w: %s connects to the MongoDB at %s, which may hold your data, so that was refused; %s",
-			ErrInconclusive, p.Name, net.JoinHostPort(host, port), r.ConnectAdvice()))
+			ErrInconclusive, p.Name, net.JoinHostPort(host, port), r.mongoAdvice()))
+		return netip.AddrPort{}
+	}
+	if store := r.storeAt(to.Port()); store != nil {
+		r.Fail(fmt.Errorf("%w: %s connects to the %s at %s, which may hold your data, so that was refused; %s",
+			ErrInconclusive, p.Name, store.Name(), net.JoinHostPort(host, port), store.advice()))
 		return netip.AddrPort{}
 	}
 	at, err := p.endpoint.Redirect(to)
@@ -135,7 +140,7 @@ func (p *Process) routeDatagram(to netip.AddrPort) netip.AddrPort {
 func (p *Process) localPort(port uint16) (actual uint16, isOwn bool) {
 	r := p.rig
 	suffix := fmt.Sprint(":", port)
-	if strings.HasSuffix(p.proxy.Addr().String(), suffix) || strings.HasSuffix(r.reports, suffix) {
+	if strings.HasSuffix(p.proxy.Addr().String(), suffix) || strings.HasSuffix(r.reports, suffix) || p.hasRelayAt(suffix) {
 		return port, true
 	}
 	actual = p.actualPort(port)

@@ -48,6 +48,7 @@ type Process struct {
 	Observer Observer
 
 	proxy     net.Listener
+	relays    []net.Listener     // to Rig.Servers
 	endpoint  *provider.Endpoint // nil unless it is guarded
 	exited    chan struct{}      // closed after it exits
 	startedAt time.Time          // in real time
@@ -156,7 +157,7 @@ func (p *Process) whyUnconnected() string {
 	if p.HasSentCommand() || !p.IsGuarded {
 		return ""
 	}
-	return "; it has sent no command to MongoDB: " + p.rig.ConnectAdvice()
+	return "; it has sent no command to " + p.rig.StoreNames() + ": " + p.rig.ConnectAdvice()
 }
 
 var errExitsAtOnce = errors.New("it ends without an error, but must keep polling until SIGTERM")
@@ -177,12 +178,15 @@ func (g *Program) spawn() (*Process, error) {
 	p.Observer = r.driver.Observe(p)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.IsGuarded {
+	switch err = p.openRelays(); {
+	case err != nil:
+	case g.IsGuarded:
 		err = p.startGuarded()
-	} else {
+	default:
 		err = p.startTree(nil)
 	}
 	if err != nil {
+		p.closeRelays()
 		return nil, errors.Join(err, listener.Close())
 	}
 	g.running = p
@@ -190,6 +194,9 @@ func (g *Program) spawn() (*Process, error) {
 		p.tree.Terminate()
 	}
 	r.Go(p.acceptConnections)
+	for i := range p.relays {
+		r.Go(func() { p.acceptRelayed(i) })
+	}
 	return p, nil
 }
 
@@ -217,6 +224,7 @@ func (p *Process) HasSentCommand() bool { return p.sentCommand.Load() }
 func (p *Process) handleExit(exitErr error) (restarts bool, pause time.Duration) {
 	p.releasePorts()
 	_ = p.proxy.Close()
+	p.closeRelays()
 	if p.endpoint != nil {
 		p.endpoint.Close()
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaos/clock"
 	"github.com/fencepost-sim/fencepost/internal/chaos/netguard"
 	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
+	"github.com/fencepost-sim/fencepost/internal/chaos/stores"
 )
 
 // Options configures a rig.
@@ -29,6 +30,8 @@ type Options struct {
 	// Server, if set, starts a server for this rig alone, in place of URI. It must follow the
 	// clock, which may then skip idle time.
 	Server func(context.Context, *clock.Clock) (uri string, stop func() error, err error)
+	// Stores has the further servers, of which the rig starts its own.
+	Stores []Store
 	// Database names the database, which must have no documents. Default: a new one, dropped
 	// afterwards.
 	Database string
@@ -58,6 +61,8 @@ type Observer interface {
 	// Command gets each command but hello. The process gets the exchange's reply, unless that is
 	// lost. If there is none, its connection is closed.
 	Command(*Exchange) (isLost bool)
+	// Request gets each request to one of Options.Stores, as a stores.Handler does.
+	Request(store string, request *stores.Request) (isAnswered bool)
 	// Call gets each outside call, as provider.Caller.Serve does.
 	Call(context.Context, *provider.Call) (answers bool)
 	// ServeHTTP gets the requests to Process.ReportURL, and to the paths below it.
@@ -78,6 +83,8 @@ type Rig struct {
 	Context  context.Context
 	Clock    *clock.Clock
 	Database *Database
+	// Servers has one for each of Options.Stores.
+	Servers []stores.Server
 	// Provider answers outside calls. It is nil without Options.Network.
 	Provider *provider.Provider
 	Programs []*Program
@@ -144,6 +151,9 @@ func (r *Rig) open() (err error) {
 		return err
 	}
 	if r.Skew, err = r.Database.clockSkew(r.Context); err != nil {
+		return err
+	}
+	if err = r.startServers(); err != nil {
 		return err
 	}
 	if r.reports, err = r.listen(); err != nil {
@@ -270,5 +280,5 @@ func (r *Rig) release() (err error) {
 	if r.Provider != nil {
 		err = errors.Join(err, r.Provider.Close())
 	}
-	return errors.Join(err, r.stopServer())
+	return errors.Join(err, r.closeServers(), r.stopServer())
 }

@@ -3,6 +3,7 @@ package rig
 // The environment variables from which a service reads its connection string.
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strings"
@@ -30,11 +31,33 @@ func URIVariables(named string) []string {
 	return all
 }
 
-// ConnectAdvice says how a program must find MongoDB.
+// StoreNames names the servers that the programs are expected to use.
+func (r *Rig) StoreNames() string {
+	var names []string
+	for _, store := range r.options.Stores {
+		names = append(names, store.Name())
+	}
+	return cmp.Or(strings.Join(names, " or "), "MongoDB")
+}
+
+// ConnectAdvice says how a program must find those servers.
 func (r *Rig) ConnectAdvice() string {
+	var advice []string
+	for _, store := range r.options.Stores {
+		advice = append(advice, store.advice())
+	}
+	return cmp.Or(strings.Join(advice, "; "), r.mongoAdvice())
+}
+
+func (s *Store) advice() string {
+	return "the connection string of " + s.Name() + " is in " + strings.Join(s.Variables, ", ")
+}
+
+func (r *Rig) mongoAdvice() string {
 	variables := []string{URIVariable}
 	if network := r.options.Network; network != nil {
 		variables = URIVariables(network.URIVariable)
 	}
-	return "its connection string is in " + strings.Join(variables, ", ") + "; name another variable with --uri-env NAME"
+	return "its connection string is in " + strings.Join(variables, ", ") + "; name another variable with --uri-env NAME, " +
+		"or another store with --redis-env or --postgres-env"
 }

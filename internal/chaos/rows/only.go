@@ -15,7 +15,7 @@ import (
 // CheckOnly returns an error if no trial of any service has a name that begins with a prefix. The
 // rest of a single fault's name is a command, which only a run shows.
 func CheckOnly(prefix string) error {
-	anyQueue := &queue.Description{Foreign: "it is not known yet", Starts: []string{history.HandlerCall}}
+	anyQueue := &queue.Description{Foreign: "it is not known yet", Starts: []string{history.HandlerCall}, IsRelayed: true}
 	rowNames := NamesOf(Plan(anyQueue, 2))
 	names := slices.Concat(rowNames, NamesOf(Scenes(anyQueue, 2, 0)), NamesOf(Hazards(0)))
 	beginnings := []string{fmt.Sprintf("%s %s ", history.Restart, faults.After)}

@@ -28,6 +28,7 @@ const (
 	HandlerError     = "handler-error"
 	ErrorEveryTime   = "error-every-time"
 	DatabaseError    = "database-error"
+	ConnectionsCut   = "connections-cut"
 )
 
 // Simulated names the rows that the simulation's table has too.
@@ -151,6 +152,9 @@ func foreignRows(q *queue.Description, workers int) (all, others []Trial) {
 		name(HandlerError, ErrorColumn, start, noEffect),
 		inHandler(ErrorEveryTime, Experiment{Kind: faults.Refuse, At: start, EveryTime: true}),
 		{Name: DatabaseError, Experiment: Experiment{RefusesPolls: true}, Probes: true},
+	}
+	if q.IsRelayed {
+		all = append(all, Trial{Name: ConnectionsCut, Experiment: Experiment{CutsConnections: true}, Probes: true})
 	}
 	for i := range all {
 		switch row := &all[i]; {

@@ -85,7 +85,7 @@ func atSteps(q *queue.Description, freezes bool) (all []Trial) {
 func freezeBefore(q *queue.Description, later history.Trace) Experiment {
 	next := later[0]
 	e := Experiment{Kind: faults.Freeze, Position: faults.After}
-	e.AtNextWrite = next.Kind == history.Command && !next.InTransaction && !q.IsPoll(next.Name)
+	e.AtNextWrite = next.Kind == history.Command && !next.InTransaction && !next.MayHoldLocks && !q.IsPoll(next.Name)
 	for _, step := range later {
 		if !q.IsPoll(step.Name) {
 			e.Later = append(e.Later, step.Name)

@@ -76,6 +76,8 @@ type Experiment struct {
 	Races bool
 	// RefusesPolls fails each kind of poll of one idle worker once.
 	RefusesPolls bool
+	// CutsConnections closes those of one idle worker.
+	CutsConnections bool
 	// OnlyFor names a worker. The others' writes are held until it has taken a job.
 	OnlyFor string
 }

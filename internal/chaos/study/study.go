@@ -52,6 +52,7 @@ type Study struct {
 
 	options Options
 	pool    *pool
+	horizon time.Duration
 
 	mu      sync.Mutex // guards the evidence
 	learned map[int]func() (*check.Reference, error)
@@ -71,6 +72,7 @@ func Run(ctx context.Context, options Options) (*Study, error) {
 	var err error
 	if s.pool, err = options.openPool(ctx, s.Profile); err == nil {
 		err = s.run()
+		s.horizon = s.pool.first.Horizon()
 		s.pool.close()
 	}
 	s.Queue = s.queue()
@@ -151,7 +153,7 @@ func (s *Study) runPlan(all, selected []rows.Trial) error {
 }
 
 func (s *Study) setLease(control *history.Run) {
-	took := control.Trace.Takeover()
+	took := control.Trace.Takeover(s.queue().IsTakeover)
 	s.Profile.SetQueue(s.queue().WithLease(took))
 	if took == 0 && control.Trace.FirstFault() >= 0 {
 		s.options.Warn(fmt.Sprintf("no worker took over a dead worker's job within %v; if the queue's lease is longer, "+
@@ -298,6 +300,9 @@ func (s *Study) Scope() (sentences []string) {
 		}
 	}
 	service := s.options.Service
+	if s.Queue.IsRelayed {
+		sentences = append(sentences, fmt.Sprintf("A job counts as lost after %v without progress", s.horizon))
+	}
 	list("Left out as the queue's", s.Queue.LeftOut())
 	list("Left out as far as idle workers write it too", s.Queue.Idle.Sources)
 	list("Answered, but not compared, since they only read", s.Profile.Reads())

@@ -21,7 +21,7 @@ var sectionKeys = map[string][]string{
 		"mongodb", "variant", "worker", "publish", "workers", "database", "uri-env", "concurrency",
 		"single-faults", "only", "publisher", "queue", "parallel", "known", "ignore", "url-env", "mock",
 		"allow", "idempotency-header", "idempotency-field", "idempotency-window", "idempotency-scope",
-		"unguarded", "real-time", "describe",
+		"unguarded", "real-time", "describe", "redis-env", "postgres-env", "setup",
 	},
 	"scenarios": {"names", "variants", "runs", "seed", "schedule", "guard"},
 	"search":    {"strategy", "runs", "seed", "depth", "coverage", "exercised"},

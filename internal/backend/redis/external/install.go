@@ -19,11 +19,12 @@ var version = regexp.MustCompile(` v=(\d+)\.`)
 
 // Installed returns nil if a supported server is installed, or else an error that says why not.
 func Installed() error {
-	_, err := locate()
+	_, err := Locate()
 	return err
 }
 
-func locate() (program string, err error) {
+// Locate returns the path of a supported server, or says how to install one.
+func Locate() (program string, err error) {
 	if runtime.GOOS != "linux" {
 		return "", fmt.Errorf("%w on %s: run the test on Linux, or use the embedded one, simredis.New",
 			errUnavailable, runtime.GOOS)

@@ -30,7 +30,7 @@ var preloadSource string
 // NewPool checks that a server starts. It runs outside any world, as do Take and Close.
 func NewPool() (_ *Pool, err error) {
 	p := &Pool{}
-	if p.program, err = locate(); err != nil {
+	if p.program, err = Locate(); err != nil {
 		return nil, err
 	}
 	if p.dir, p.remove, err = child.TempDir("fencepost-redis"); err != nil {

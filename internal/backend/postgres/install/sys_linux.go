@@ -1,4 +1,4 @@
-package postgres
+package install
 
 import (
 	"os"
@@ -15,8 +15,8 @@ func unprivileged(cmd *exec.Cmd) {
 	}
 }
 
-// freeOnExit marks a System V segment for removal, so that a killed server does not leak it.
-func freeOnExit(segment int) error {
+// FreeOnExit marks a System V segment for removal, so that a killed server does not leak it.
+func FreeOnExit(segment int) error {
 	_, err := unix.SysvShmCtl(segment, unix.IPC_RMID, nil)
 	return err
 }
