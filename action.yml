@@ -109,6 +109,29 @@ runs:
         fi
         if [ -n "$AGAINST" ]; then flags+=(--against "$AGAINST"); fi
         "$RUNNER_TEMP/simrun" stress "${flags[@]}" $PACKAGES
+    # A crash table starts its own Redis and PostgreSQL, from the programs of these packages.
+    - name: Install the servers
+      if: inputs.stress == '' && runner.os == 'Linux'
+      shell: bash
+      env:
+        FILE: ${{ inputs.file }}
+        DIRECTORY: ${{ inputs.gate-directory }}
+      run: |
+        cd "$DIRECTORY"
+        names() { grep -qsE "^[^#]*\b$1[\"']?[[:space:]]*:" -- "$FILE"; }
+        missing=()
+        if names redis-env && [ -z "${FENCEPOST_REDIS_SERVER:-}$(command -v redis-server valkey-server)" ]; then
+          missing+=(redis-server)
+        fi
+        if names postgres-env && [ -z "${FENCEPOST_POSTGRES_BIN:-}$(command -v postgres)$(compgen -G '/usr/lib/postgresql/*/bin/postgres')" ]; then
+          missing+=(postgresql)
+        fi
+        if [ ${#missing[@]} -gt 0 ]; then
+          as_root=(env)
+          if [ "$(id -u)" != 0 ]; then as_root=(sudo env); fi
+          "${as_root[@]}" apt-get update -qq
+          "${as_root[@]}" DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
+        fi
     - name: Check
       if: inputs.stress == ''
       shell: bash

@@ -178,3 +178,24 @@ func TestTheActionKeepsTheSimrunThatAModuleHasPinned(t *testing.T) {
 		}
 	}
 }
+
+func TestTheActionInstallsOnlyTheServersThatATableLacks(t *testing.T) {
+	// The machine has no server, and a function stands in for its package manager.
+	const bare = `
+echo "$TEXT" > gate.yaml
+command() { :; }; compgen() { :; }; id() { echo 0; }; env() { echo "$*"; }
+`
+	for text, want := range map[string]string{
+		"table:\n  redis-env: REDIS_URL":                           "recommends redis-server",
+		`{"table": {"redis-env": "A", "postgres-env": ["B", "C"]}}`: "recommends redis-server postgresql",
+		"table:\n  # postgres-env: DATABASE_URL\n  worker: ./work": "",
+	} {
+		command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", bare+script(t, "Install the servers"))
+		command.Dir = t.TempDir()
+		command.Env = append(command.Environ(), "TEXT="+text, "FILE=gate.yaml", "DIRECTORY=.", "FENCEPOST_REDIS_SERVER=", "FENCEPOST_POSTGRES_BIN=")
+		out, err := command.CombinedOutput()
+		if got := strings.TrimSpace(string(out)); err != nil || !strings.HasSuffix(got, want) || (want == "") != (got == "") {
+			t.Errorf("%q: want %q, got %v:\n%s", text, want, err, out)
+		}
+	}
+}

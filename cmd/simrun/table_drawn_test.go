@@ -37,12 +37,16 @@ func judgeDraw(t *testing.T, program, draw string, flags ...string) (problem str
 	var truth struct {
 		Settings, Finding string
 		Flags             []string
+		NeedsSetup        bool
 	}
 	described, err := exec.Command(program, command("describe")[1:]...).Output()
 	if err != nil || json.Unmarshal(described, &truth) != nil {
 		t.Fatalf("%s: %v: %s", draw, err, described)
 	}
 	line := []string{"table", "--worker", shell.Join(command("work")...), "--publisher", shell.Join(command("publish")...)}
+	if truth.NeedsSetup {
+		line = append(line, "--setup", shell.Join(command("setup")...))
+	}
 	exit, out, stderr := simrun(append(append(line, truth.Flags...), flags...)...)
 	isRight := exit == exitHolds
 	if truth.Finding != "" {
@@ -58,7 +62,7 @@ func judgeDraw(t *testing.T, program, draw string, flags ...string) (problem str
 func TestDrawnWorkersAndTheirTwinsGetTheirVerdicts(t *testing.T) {
 	t.Parallel()
 	program := buildDrawnWorker(t)
-	const plain = " silence=no metrics=no calls=1 "
+	const plain = " store=mongodb silence=no metrics=no calls=1 "
 	for i, c := range []struct{ bug, spelling, only string }{
 		{"unfenced-end", "recurring=yes write=upsert", "heartbeat-stall"},
 		{"key-after-failure", "error=backoff", "lose-reply"},

@@ -89,7 +89,7 @@ func fixOf(f *Finding, row *Row, harms []harm, q *queue.Description) string {
 	case key == Changed:
 		return "send the same request in every attempt: take its values from the job, and not from the attempt"
 	case key == Doubled && cause.Match == outbound.ExpiredKey:
-		return "let the receiver drop a repeat by the job's ID. A lease and a backoff well below " + inWords(cause.Call.KeyWindow()) +
+		return "let the receiver drop a repeat by the job's ID. A lease and a backoff well below " + InWords(cause.Call.KeyWindow()) +
 			" help too, but not after a longer outage"
 	case cause.Match == outbound.OtherContent:
 		return "send the same body in every attempt: take a time or an ID from the job, and not from the attempt"

@@ -46,7 +46,7 @@ func withCauses(harms []harm, data history.Data) []harm {
 		case h.kind != Doubled:
 		case r.Match == outbound.ExpiredKey:
 			h.line += fmt.Sprintf(" with the same key after %v, but its provider remembers a key for only %s",
-				r.Call.At.Sub(r.Earlier.At).Round(time.Second), inWords(r.Call.KeyWindow()))
+				r.Call.At.Sub(r.Earlier.At).Round(time.Second), InWords(r.Call.KeyWindow()))
 		case r.Match == outbound.OtherContent:
 			h.addDifference(r)
 		}
@@ -70,7 +70,8 @@ func reverted(data history.Data) (names []string) {
 	return names
 }
 
-func inWords(window time.Duration) string {
+// InWords spells out whole hours and minutes.
+func InWords(window time.Duration) string {
 	switch {
 	case window > time.Hour && window%time.Hour == 0:
 		return fmt.Sprintf("%.0f hours", window.Hours())
@@ -130,7 +131,7 @@ func assumptionsOf(all []Row) (sentences []string) {
 		calls = append(calls, reverted(row.Run.Data)...)
 		for _, r := range row.Run.Data.Relations {
 			if r.Match == outbound.SameKey {
-				hosts = append(hosts, state.HostOf(r.Name())+" (for a retry within "+inWords(r.Call.KeyWindow())+")")
+				hosts = append(hosts, state.HostOf(r.Name())+" (for a retry within "+InWords(r.Call.KeyWindow())+")")
 			}
 		}
 	}

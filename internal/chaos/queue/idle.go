@@ -140,7 +140,8 @@ func (l *Load) Label(process string, step *history.Step) {
 	l.holders[process] = true
 	l.taken[step.Name] = true
 	for _, c := range step.Changed {
-		if (isPublished || c.Creates) && c.Key != "" {
+		isIncidental := step.Request != "" && !l.isOfJob(step, c) // routine may do both in one script
+		if (isPublished || (c.Creates && !isIncidental)) && c.Key != "" {
 			l.own[c.RecordID] = true
 			l.keys[c.Key] = true
 		}

@@ -52,7 +52,10 @@ func (d *Description) learnRelayed(work history.Trace) {
 	d.Life = work
 	d.learnEffects(work)
 	d.learnClaimAndEnd(work)
-	if len(d.Ends) > 0 && !slices.Contains(d.Ends, d.Finish) {
+	if !slices.Contains(d.Ends, d.Finish) {
+		d.Finish = ""
+	}
+	if d.Finish == "" && len(d.Ends) > 0 {
 		d.Finish = d.Ends[len(d.Ends)-1]
 	}
 	// A handler without an effect of its own may write its rows in the transaction of the job's end.

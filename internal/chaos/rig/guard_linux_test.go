@@ -32,6 +32,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/provider"
 	"github.com/fencepost-sim/fencepost/internal/chaos/seccomp"
+	"github.com/fencepost-sim/fencepost/internal/chaos/stores"
 	"github.com/fencepost-sim/fencepost/internal/testutil/loopback"
 )
 
@@ -147,13 +148,15 @@ type recorder struct {
 	lines []string // each call, and what the processes print
 }
 
-func (r *recorder) Observe(*Process) Observer { return r }
-func (*recorder) Lease() time.Duration        { return time.Hour }
-func (*recorder) Stalled(time.Duration)       {}
-func (*recorder) Command(*Exchange) bool      { return true }
-func (*recorder) Closing()                    {}
-func (*recorder) Exited(string)               {}
-func (*recorder) IsReady() bool               { return true }
+func (r *recorder) Observe(*Process) Observer          { return r }
+func (*recorder) Lease() time.Duration                 { return time.Hour }
+func (*recorder) Stalled(time.Duration)                {}
+func (*recorder) Request(string, *stores.Request) bool { return false }
+
+func (*recorder) Command(*Exchange) bool { return true }
+func (*recorder) Closing()               {}
+func (*recorder) Exited(string)          {}
+func (*recorder) IsReady() bool          { return true }
 
 func (r *recorder) Call(_ context.Context, call *provider.Call) bool {
 	call.Perform()

@@ -99,7 +99,8 @@ type Rig struct {
 	driver     Driver
 	cancel     context.CancelFunc
 	stopServer func() error
-	reports    string // the URL of the server for reports
+	skippedAt  time.Time // in real time; only Wait uses it
+	reports    string    // the URL of the server for reports
 	tasks      sync.WaitGroup
 	errs       chan error
 	wake       chan struct{}

@@ -73,8 +73,10 @@ func (r *Rig) skipToward(deadline time.Duration) time.Duration {
 		r.Fail(fmt.Errorf("%w: a process cannot follow the table's clock, as when it becomes another user: %w; "+
 			"run it as the user of simrun", ErrInconclusive, err))
 	}
-	r.Clock.Skip(min(span, deadline-r.Now()))
-	return skipInterval
+	if r.Clock.Skip(min(span, deadline-r.Now())) {
+		r.skippedAt = time.Now()
+	}
+	return min(PollInterval, skipInterval+time.Since(r.skippedAt)/8) // each try takes CPU time from busy workers
 }
 
 func (g *Program) isStarting() bool {

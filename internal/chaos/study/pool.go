@@ -132,7 +132,7 @@ func (p *pool) try(trial rows.Trial) (*player.Round, error) {
 	}
 	shrinks = p.adapt(round)
 	switch {
-	case p.options.Database != "" && !round.Settled:
+	case p.options.Database != "" && (!round.Settled || !p.flush(b, trial, round)):
 		p.stop(errUnsettled)
 		p.retire(b)
 	case shrinks || (p.options.Database == "" && (p.isSingleUse.Load() || mayHavePendingWork(trial, round))):
@@ -141,6 +141,19 @@ func (p *pool) try(trial rows.Trial) (*player.Round, error) {
 		p.release(b)
 	}
 	return round, nil
+}
+
+// flush reports whether the only database is fit for another trial. If a trial may have left a dead
+// worker's lease, or a worker that takes no job, a load that is not judged meets those first.
+func (p *pool) flush(b *bench.Bench, trial rows.Trial, round *player.Round) bool {
+	if !mayHavePendingWork(trial, round) || (round.Foreign && round.Idled == 0) { // such a queue's records are restored
+		return true
+	}
+	next, err := b.Try(rows.Trial{Outage: round.Idled > 0, IsComplete: p.profile.IsOneJobDone})
+	if err != nil {
+		p.stop(err)
+	}
+	return err == nil && next.Settled
 }
 
 // run retires the bench after an error.

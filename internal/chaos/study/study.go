@@ -301,7 +301,7 @@ func (s *Study) Scope() (sentences []string) {
 	}
 	service := s.options.Service
 	if s.Queue.IsRelayed {
-		sentences = append(sentences, fmt.Sprintf("A job counts as lost after %v without progress", s.horizon))
+		sentences = append(sentences, fmt.Sprintf("A job counts as lost after %s without progress", check.InWords(s.horizon)))
 	}
 	list("Left out as the queue's", s.Queue.LeftOut())
 	list("Left out as far as idle workers write it too", s.Queue.Idle.Sources)

@@ -15,6 +15,8 @@ import (
 // dimensions lists the values of each part of a spelling. A repeated value is likelier. No
 // combination of them is a bug.
 var dimensions = map[string][]string{
+	"store": {"mongodb", "mongodb", "redis", "postgres"},
+
 	// The queue.
 	"ids":      {"numbers", "objects"},
 	"lock":     {"in-job", "in-job", "apart"},
@@ -44,6 +46,12 @@ var dimensions = map[string][]string{
 	"write":         {"none", "upsert", "upsert", "guarded-total", "transaction"},
 }
 
+// onlyOnMongoDB has the values that only that store spells, each with what the others have instead.
+var onlyOnMongoDB = map[string]string{
+	"lock=apart": "in-job", "takeover=sweeper": "claim", "count=after-claim": "in-claim", "count=log": "none", "end=archive": "delete",
+	"recurring=yes": "no", "timer=other-document": "no", "timer=same-document": "no", "metrics=calls": "no", "metrics=registry": "no",
+}
+
 // bug is a fault of a worker.
 type bug struct {
 	// finding is a regular expression for the line that a table must print.
@@ -61,11 +69,11 @@ var bugs = map[string]bug{
 	"swallows-error":    {finding: "FAIL  lost in POST"},
 	"skips-retry":       {"FAIL  lost in POST", []string{"count=in-claim"}},
 	"always-fails":      {finding: "unchecked reference"},
-	"inserts":           {"FAIL  doubled in shop/ledger", []string{"write=upsert", "returns-early=no"}},
-	"checks-first":      {"FAIL  doubled in shop/ledger", []string{"write=upsert"}},
-	"adds-to-total":     {"FAIL  doubled in shop/stats.cents", []string{"write=guarded-total", "returns-early=no"}},
-	"counts-first":      {finding: "FAIL  doubled in shop/stock.reserved"},
-	"commits-unchecked": {"FAIL  doubled in shop/ledger", []string{"write=transaction"}},
+	"inserts":           {`FAIL  doubled in \S+ledger`, []string{"write=upsert", "returns-early=no"}},
+	"checks-first":      {`FAIL  doubled in \S+ledger`, []string{"write=upsert"}},
+	"adds-to-total":     {`FAIL  doubled in \S+stats.cents`, []string{"write=guarded-total", "returns-early=no"}},
+	"counts-first":      {finding: `FAIL  doubled in \S+stock.reserved`},
+	"commits-unchecked": {`FAIL  doubled in \S+ledger`, []string{"write=transaction"}},
 
 	"ends-first":         {"FAIL  lost in POST", []string{"write=upsert"}},
 	"unfenced-end":       {"FAIL  fencing", []string{"write=upsert"}},
@@ -95,6 +103,11 @@ func newDraw(seed string, settings []string) (draw, error) {
 	if err := d.set(settings); err != nil {
 		return nil, err
 	}
+	for name, value := range d {
+		if other, ok := onlyOnMongoDB[name+"="+value]; ok && !d.is("store", "mongodb") {
+			d[name] = other
+		}
+	}
 	return d, d.set(bugs[d["bug"]].needs)
 }
 
@@ -118,6 +131,8 @@ func (d draw) is(name string, values ...string) bool { return slices.Contains(va
 
 func (d draw) has(bugs ...string) bool { return d.is("bug", bugs...) }
 
+func (d draw) countsFailures() bool { return d.is("count", "at-failure") || d.has("key-after-failure") }
+
 func (d draw) span(name string) time.Duration {
 	span, _ := time.ParseDuration(d[name]) // the dimensions have only valid ones
 	return span
@@ -130,6 +145,8 @@ type description struct {
 	Finding string
 	// Flags has those that the manual asks for.
 	Flags []string
+	// NeedsSetup says that the table must run the command setup.
+	NeedsSetup bool
 }
 
 func (d draw) describe() description {
@@ -140,6 +157,13 @@ func (d draw) describe() description {
 	described := description{Settings: strings.Join(settings, " "), Finding: bugs[d["bug"]].finding}
 	if d.is("count", "log") {
 		described.Flags = []string{"--queue", "shop/attempts"}
+	}
+	switch d["store"] {
+	case "redis":
+		described.Flags = []string{"--redis-env", "REDIS_URL"}
+	case "postgres":
+		described.Flags = []string{"--postgres-env", "DATABASE_URL"}
+		described.NeedsSetup = true
 	}
 	return described
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
-	"go.mongodb.org/mongo-driver/v2/mongo"
 )
 
 const cents = 4200
@@ -59,7 +58,7 @@ func (w *worker) handle(ctx context.Context, j *job) error {
 		}
 	}
 	if w.has("counts-first") {
-		if _, err := w.db.Collection("stock").UpdateByID(ctx, "widget", bson.M{"$inc": bson.M{"reserved": 1}}, upsert); err != nil {
+		if err := w.reserve(ctx); err != nil {
 			return err
 		}
 	}
@@ -71,6 +70,11 @@ func (w *worker) handle(ctx context.Context, j *job) error {
 		return errors.New("the answer has no receipt")
 	}
 	w.keepSilent("after")
+	if w.has("checks-first") {
+		if isDone, err := w.isDone(ctx, j); isDone || err != nil {
+			return err
+		}
+	}
 	return w.write(ctx, j)
 }
 
@@ -132,39 +136,4 @@ func (w *worker) compensate(j *job) error {
 		return nil
 	}
 	return refund(j)
-}
-
-func lineOf(j *job) bson.M { return bson.M{"order": j.Order, "cents": cents, "at": time.Now()} }
-
-// isDone looks for the handler's last write.
-func (w *worker) isDone(ctx context.Context, j *job) (bool, error) {
-	found := w.db.Collection("ledger").FindOne(ctx, bson.M{"order": j.Order})
-	if w.is("write", "guarded-total") {
-		found = w.db.Collection("stats").FindOne(ctx, bson.M{"orders": j.Order})
-	}
-	if errors.Is(found.Err(), mongo.ErrNoDocuments) {
-		return false, nil
-	}
-	return found.Err() == nil, found.Err()
-}
-
-func (w *worker) write(ctx context.Context, j *job) (err error) {
-	ledger, stats := w.db.Collection("ledger"), w.db.Collection("stats")
-	if w.has("checks-first") {
-		if isDone, err := w.isDone(ctx, j); isDone || err != nil {
-			return err
-		}
-	}
-	switch {
-	case w.has("inserts", "checks-first"):
-		_, err = ledger.InsertOne(ctx, lineOf(j))
-	case w.has("adds-to-total"):
-		_, err = stats.UpdateByID(ctx, "revenue", bson.M{"$inc": bson.M{"cents": cents}})
-	case w.is("write", "upsert"):
-		_, err = ledger.UpdateByID(ctx, j.ID, bson.M{"$setOnInsert": lineOf(j)}, upsert)
-	case w.is("write", "guarded-total"):
-		_, err = stats.UpdateOne(ctx, bson.M{"_id": "revenue", "orders": bson.M{"$ne": j.Order}},
-			bson.M{"$inc": bson.M{"cents": cents}, "$push": bson.M{"orders": j.Order}})
-	}
-	return err
 }

@@ -1,8 +1,10 @@
 // Command drawnworker is a generator of workers whose true verdict is known, for the tests of
-// "simrun table --worker". A seed draws a bug, or none, and independently its spelling: the queue,
-// its neighbours and the handler. Settings such as bug=no-key or lock=apart replace what was drawn.
+// "simrun table --worker". A seed draws a bug, or none, and independently its spelling: the store,
+// the queue, its neighbours and the handler. Settings such as bug=no-key or store=redis replace what
+// was drawn.
 //
 //	drawnworker describe SEED [SETTING...]   prints the draw and its verdict as JSON
+//	drawnworker setup SEED [SETTING...]      creates the tables of PostgreSQL
 //	drawnworker work SEED [SETTING...]
 //	drawnworker publish SEED [SETTING...]
 //
@@ -16,9 +18,7 @@ import (
 	"fmt"
 	"log"
 	"os"
-
-	"go.mongodb.org/mongo-driver/v2/mongo"
-	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"strconv"
 )
 
 func main() {
@@ -30,7 +30,7 @@ func main() {
 
 func run(args []string) error {
 	if len(args) < 2 {
-		return errors.New("usage: drawnworker describe|work|publish SEED [SETTING...]")
+		return errors.New("usage: drawnworker describe|setup|work|publish SEED [SETTING...]")
 	}
 	d, err := newDraw(args[1], args[2:])
 	if err != nil {
@@ -39,20 +39,36 @@ func run(args []string) error {
 	if args[0] == "describe" {
 		return json.NewEncoder(os.Stdout).Encode(d.describe())
 	}
-	settings := options.Client().ApplyURI(os.Getenv("MONGODB_URI"))
-	if d.is("timeouts", "yes") {
-		settings.SetTimeout(timeout)
-	}
-	client, err := mongo.Connect(settings)
+	ctx := context.Background()
+	w, err := newWorker(ctx, d)
 	if err != nil {
 		return err
 	}
-	w := newWorker(d, client.Database("shop"))
 	switch args[0] {
 	case "work":
 		return w.work()
 	case "publish":
-		return w.publish(context.Background())
+		count, err := strconv.Atoi(os.Getenv("FENCEPOST_EVENTS"))
+		for order := 1; order <= count && err == nil; order++ {
+			err = w.publish(ctx, order)
+		}
+		return err
+	case "setup":
+		return setUpPostgres(ctx)
 	}
 	return fmt.Errorf("unknown command %q", args[0])
+}
+
+func newWorker(ctx context.Context, d draw) (w *worker, err error) {
+	w = &worker{draw: d}
+	switch d["store"] {
+	case "redis":
+		w.store, err = openRedis(d)
+	case "postgres":
+		w.store, err = openPostgres(ctx, d)
+	default:
+		w.mongo, err = openMongoDB(d)
+		w.store = w.mongo
+	}
+	return w, err
 }

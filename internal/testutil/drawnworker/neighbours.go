@@ -16,19 +16,19 @@ const recurringKind = "report"
 func (w *worker) startNeighbours(ctx context.Context) (leave func(), err error) {
 	if w.is("recurring", "yes") {
 		first := bson.M{"kind": recurringKind, "order": 0, "state": "open", "due": time.Now()}
-		if _, err := w.jobs.UpdateByID(ctx, 0, bson.M{"$setOnInsert": first}, upsert); err != nil {
+		if _, err := w.mongo.jobs.UpdateByID(ctx, 0, bson.M{"$setOnInsert": first}, upsert); err != nil {
 			return nil, err
 		}
 	}
 	if document, ok := map[string]string{"other-document": "workers", "same-document": "revenue"}[w.draw["timer"]]; ok {
 		go every(w.running, 30*time.Second, func() error {
-			_, err := w.db.Collection("stats").UpdateByID(ctx, document, bson.M{"$set": bson.M{"seenAt": time.Now()}, "$inc": bson.M{"ticks": 1}}, upsert)
+			_, err := w.mongo.db.Collection("stats").UpdateByID(ctx, document, bson.M{"$set": bson.M{"seenAt": time.Now()}, "$inc": bson.M{"ticks": 1}}, upsert)
 			return err
 		})
 	}
 	if w.is("metrics", "calls") {
 		go every(w.running, 15*time.Second, func() error {
-			open, err := w.jobs.CountDocuments(ctx, bson.M{"state": "open"})
+			open, err := w.mongo.jobs.CountDocuments(ctx, bson.M{"state": "open"})
 			if err == nil {
 				_, err = post("https://metrics.example/push", "", bson.M{"open": open})
 			}
@@ -40,7 +40,7 @@ func (w *worker) startNeighbours(ctx context.Context) (leave func(), err error) 
 	}
 	name := rand.Text()
 	register := func(state string) error {
-		_, err := w.db.Collection("workers").UpdateByID(ctx, name, bson.M{"$set": bson.M{"state": state, "seenAt": time.Now()}}, upsert)
+		_, err := w.mongo.db.Collection("workers").UpdateByID(ctx, name, bson.M{"$set": bson.M{"state": state, "seenAt": time.Now()}}, upsert)
 		return err
 	}
 	go every(w.running, 10*time.Second, func() error { return register("up") })
@@ -48,7 +48,7 @@ func (w *worker) startNeighbours(ctx context.Context) (leave func(), err error) 
 }
 
 // runRecurring writes a report, and schedules the next.
-func (w *worker) runRecurring(ctx context.Context, j *job) error {
+func (w *mongoStore) runRecurring(ctx context.Context, j *job) error {
 	if _, err := w.db.Collection("reports").InsertOne(ctx, bson.M{"kind": "sales", "at": time.Now()}); err != nil {
 		return err
 	}
