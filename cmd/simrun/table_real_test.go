@@ -100,6 +100,12 @@ func TestAWorkerOfTheProtocolKeepsItsLongLease(t *testing.T) {
 	wantNone(t, out, "FAIL  I", "VIOLATED")
 }
 
+func TestADeadWorkersLeaseAccusesNoLaterRowInTheSameDatabase(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	wantTable(t, exitHolds, service(t, "-ordered"), "--database", "shop", "--only", "crash-")
+}
+
 func TestTheTableFindsTheBugsOfAWorkerWithoutComments(t *testing.T) {
 	t.Parallel()
 	for i, c := range []struct {

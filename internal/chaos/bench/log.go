@@ -54,7 +54,6 @@ func (b *Bench) Record(p *player.Process, step history.Step) {
 	step.At = b.run.Now()
 	step.Process = p.Name
 	step.Incarnation = p.Number
-	b.zlog(&step) // ZDEBUG
 	switch {
 	case step.Kind == history.Output:
 		l.outputLines++

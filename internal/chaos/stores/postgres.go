@@ -167,6 +167,8 @@ func (s *postgresServer) Save(ctx context.Context) error {
 }
 
 func (s *postgresServer) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.conn != nil {
 		_ = s.conn.Close(context.Background()) // the server ends anyway
 	}
