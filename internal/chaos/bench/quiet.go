@@ -14,6 +14,9 @@ import (
 // minQuiet lets the last writes of a job arrive.
 const minQuiet = 300 * time.Millisecond
 
+// longestSilence is how long a handler may show nothing.
+const longestSilence = 2 * time.Hour
+
 // Horizon is how long a job may be silent before it counts as over. It is also the longest lease
 // that can be measured. Each skip costs time, so a queue that tolerates only small ones gets less.
 func (b *Bench) Horizon() time.Duration {
@@ -30,7 +33,7 @@ func (b *Bench) longestLease() time.Duration {
 	if len(b.run.Servers) > 0 {
 		return 6 * time.Hour
 	}
-	return 2 * time.Hour
+	return longestSilence
 }
 
 // TakeoverLimit is how long a trial waits for a lease that is not known yet.
@@ -103,11 +106,12 @@ func (b *Bench) awaitRest(trial *rows.Trial) (settled bool, err error) {
 func (b *Bench) patienceAfterQuiet(trial *rows.Trial) (time.Duration, error) {
 	q, work := b.Queue(), len(b.log.soFar().Work())
 	if trial.IsComplete == nil {
+		silence := min(b.Horizon(), longestSilence) // no lease has to expire
 		switch {
 		case work == 0:
-			return max(rig.SettleTime, b.Horizon()), nil
+			return max(rig.SettleTime, silence), nil
 		case !q.HasLife || work < len(q.Life):
-			return b.Horizon(), nil
+			return silence, nil
 		}
 		return 0, nil
 	}

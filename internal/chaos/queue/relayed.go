@@ -35,6 +35,12 @@ func (d *Description) learnRelayed(work history.Trace) {
 			d.Jobs = source
 		}
 	}
+	for _, source := range d.Idle.Sources { // such as a register of all clients of the queue
+		if _, isOfJob := d.elements[source]; d.published[source] && !isOfJob {
+			d.Collections = withOnce(d.Collections, source)
+			d.structures[source] = true
+		}
+	}
 	d.linked = map[string]bool{}
 	for i := range work {
 		step := &work[i]

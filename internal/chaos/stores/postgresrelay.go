@@ -149,7 +149,9 @@ func (c *postgresClient) serve(message []byte) bool {
 func generalSQL(text string) string {
 	words := strings.Fields(text)
 	for i, word := range words {
-		words[i] = state.General(word)
+		if strings.ContainsAny(word, "0123456789'") { // any other is a keyword or a name
+			words[i] = state.General(word)
+		}
 	}
 	return strings.Join(words, " ")
 }
