@@ -186,9 +186,9 @@ echo "$TEXT" > gate.yaml
 command() { :; }; compgen() { :; }; id() { echo 0; }; env() { echo "$*"; }
 `
 	for text, want := range map[string]string{
-		"table:\n  redis-env: REDIS_URL":                           "recommends redis-server",
+		"table:\n  redis-env: REDIS_URL":                            "recommends redis-server",
 		`{"table": {"redis-env": "A", "postgres-env": ["B", "C"]}}`: "recommends redis-server postgresql",
-		"table:\n  # postgres-env: DATABASE_URL\n  worker: ./work": "",
+		"table:\n  # postgres-env: DATABASE_URL\n  worker: ./work":  "",
 	} {
 		command := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", bare+script(t, "Install the servers"))
 		command.Dir = t.TempDir()

@@ -66,6 +66,7 @@ func TestDrawnWorkersAndTheirTwinsGetTheirVerdicts(t *testing.T) {
 	for i, c := range []struct{ bug, spelling, only string }{
 		{"unfenced-end", "recurring=yes write=upsert", "heartbeat-stall"},
 		{"key-after-failure", "error=backoff", "lose-reply"},
+		{"swallows-error", "lock=in-job takeover=sweeper sweep=1m error=lease lease=5m recurring=no timer=no", "handler-error"},
 		{"adds-to-total", "write=guarded-total timer=same-document", "crash after update shop/stats"},
 		{"always-fails", "limit=yes count=in-claim", "crash-before-handler"},
 	} {

@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/backend/postgres/install"
+	postgres "github.com/fencepost-sim/fencepost/internal/backend/postgres/install"
 	"github.com/fencepost-sim/fencepost/internal/backend/redis/external"
 )
 
@@ -41,7 +41,7 @@ func TestDataThatEndsWithItsJobIsComparedOnRedis(t *testing.T) {
 
 func TestDataThatEndsWithItsJobIsComparedOnPostgres(t *testing.T) {
 	t.Parallel()
-	_, err := install.Locate()
+	_, err := postgres.Locate()
 	needServer(t, err)
 	wantTwins(t, "postgres")
 }

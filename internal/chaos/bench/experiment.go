@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -150,6 +151,9 @@ func (b *Bench) aroundWrite(ctx context.Context, s *stage, p *player.Process, st
 	if s.OnlyFor != "" && p.Name != s.OnlyFor && step.Kind == history.Command && !step.MayHoldLocks && !s.tookJob.isSet() {
 		b.hold(s, player.StartTime+b.patience(), s.tookJob.Done())
 	}
+	if commit := s.commitBegunBy(step); commit != nil {
+		b.schedule(s, p, commit)
+	}
 	attempt := 0
 	if step.Writes && s.holds(func() bool { return s.load.MayBeOfJob(keyOf(p), step) }) {
 		attempt = b.countAttempt(s, p, step)
@@ -179,6 +183,20 @@ func (b *Bench) aroundWrite(ctx context.Context, s *stage, p *player.Process, st
 		return player.Lost
 	}
 	return result
+}
+
+// commitBegunBy returns the later step of a freeze whose transaction a request may begin, or nil. A
+// worker that is held there has no locks yet, for which the other would have to wait.
+func (s *stage) commitBegunBy(step *history.Step) *history.Step {
+	if step.Request == "" || step.Writes || step.MayHoldLocks {
+		return nil
+	}
+	for _, commit := range s.queue.Life {
+		if commit.MayHoldLocks && slices.Contains(s.Later, commit.Name) && strings.HasPrefix(commit.Request, step.Request) {
+			return &commit
+		}
+	}
+	return nil
 }
 
 // countAttempt returns the number of the handler that a step starts, or 0.

@@ -109,7 +109,7 @@ func (b *Bench) isTraced(p *player.Process, step *history.Step) bool {
 	case step.Changes, step.Fails && !q.HasLife: // an error may explain why no job is handled
 		return true
 	}
-	return !q.IsPoll(step.Name) && (!step.IsBackground || b.stage.Load() == nil)
+	return !q.IsBesideJob(step) && (!step.IsBackground || b.stage.Load() == nil)
 }
 
 // soFar returns the trace, which the caller must not change.

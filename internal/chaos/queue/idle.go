@@ -79,9 +79,10 @@ func (d *Description) IsRoutine(step *history.Step) bool {
 	return d.Idle.names[name] || d.polls[name]
 }
 
-// IsBesideJob reports whether a command is a poll, or routine that no job needs.
+// IsBesideJob reports whether a command is a poll, or other routine that no job without faults
+// needs, such as a sweep that is too rare to count as a poll.
 func (d *Description) IsBesideJob(step *history.Step) bool {
-	return d.IsPoll(step.Name) || (step.Request != "" && d.IsRoutine(step) && d.Life.CountOf(step.Name) == 0)
+	return d.IsPoll(step.Name) || (!d.IsProtocol() && d.IsRoutine(step) && d.Life.CountOf(step.Name) == 0)
 }
 
 // Calls reports whether idle workers make a call of that shape.

@@ -81,11 +81,12 @@ func atSteps(q *queue.Description, freezes bool) (all []Trial) {
 }
 
 // freezeBefore returns a freeze before the later steps of a job. The client of a call that is held
-// would give up, and a transaction would expire, so only a plain write is let out first.
+// would give up, and a transaction would expire, so only a plain write is let out first. On
+// PostgreSQL that is the request that begins the transaction.
 func freezeBefore(q *queue.Description, later history.Trace) Experiment {
 	next := later[0]
 	e := Experiment{Kind: faults.Freeze, Position: faults.After}
-	e.AtNextWrite = next.Kind == history.Command && !next.InTransaction && !next.MayHoldLocks && !q.IsPoll(next.Name)
+	e.AtNextWrite = next.Kind == history.Command && !next.InTransaction && !q.IsPoll(next.Name)
 	for _, step := range later {
 		if !q.IsPoll(step.Name) {
 			e.Later = append(e.Later, step.Name)

@@ -22,6 +22,7 @@ var dimensions = map[string][]string{
 	"lock":     {"in-job", "in-job", "apart"},
 	"claim":    {"atomic", "atomic", "read-first"},
 	"takeover": {"claim", "claim", "sweeper"},
+	"sweep":    {"20s", "1m", "5m"},
 	"count":    {"none", "in-claim", "in-claim", "after-claim", "at-failure", "log"},
 	"limit":    {"no", "yes"},
 	"error":    {"backoff", "backoff", "lease"},

@@ -76,7 +76,7 @@ func (w *worker) work() error {
 	}
 	defer leave()
 	if w.is("takeover", "sweeper") && !w.has("lease-never-ends") {
-		go every(w.running, 20*time.Second, func() error { return w.mongo.sweep(ctx) })
+		go every(w.running, w.span("sweep"), func() error { return w.mongo.sweep(ctx) })
 	}
 	for w.running.Err() == nil {
 		j, err := w.claim(ctx)
