@@ -36,7 +36,8 @@ func closeStores(all []rig.Store) (err error) {
 	return err
 }
 
-// describeStores names the servers of a table. Beside another, MongoDB is named only if the user has.
+// describeStores names the servers of a table. Beside another, MongoDB is named only if the user
+// has.
 func (t *Table) describeStores(all []rig.Store, mongo string) string {
 	var names []string
 	for _, store := range all {

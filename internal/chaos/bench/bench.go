@@ -37,7 +37,8 @@ type Bench struct {
 	// Only the goroutine that drives the bench uses these. See pace.
 	isIdling           bool
 	pacedAt, calmUntil time.Duration
-	// cutShort says why the current trial has not waited long enough for what it lacks, or is empty.
+	// cutShort says why the current trial has not waited long enough for what it lacks, or is
+	// empty.
 	cutShort string
 }
 

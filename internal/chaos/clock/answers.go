@@ -12,8 +12,8 @@ type answer struct {
 }
 
 // AnswerAt calls give at a time, and does not shorten a skip. If one passes that time, give runs
-// before the waits of the processes end. It must not block, or call the clock. stop reports false if
-// give has run.
+// before the waits of the processes end. It must not block, or call the clock. stop reports false
+// if give has run.
 func (c *Clock) AnswerAt(at time.Time, give func()) (stop func() bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

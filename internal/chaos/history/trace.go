@@ -61,9 +61,9 @@ type Step struct {
 	// names one document. Fields has the top-level fields that an update removes or gives a value.
 	Collection, ID string
 	Fields         []string
-	// Request is the signature of a request to Redis or PostgreSQL, and otherwise empty. Such a step
-	// may change several sources, of which Collection is the queue's, if there is one. MayHoldLocks
-	// says that its transaction has begun with an earlier request.
+	// Request is the signature of a request to Redis or PostgreSQL, and otherwise empty. Such a
+	// step may change several sources, of which Collection is the queue's, if there is one.
+	// MayHoldLocks says that its transaction has begun with an earlier request.
 	Request      string
 	MayHoldLocks bool
 	// Target is the ID of the only record that the command can change, as its store has it, or nil.
@@ -266,8 +266,8 @@ func (t Trace) Retried() *Step {
 }
 
 // Takeover returns how long the job of the first fault's worker has waited for another process, or
-// zero. It counts from that worker's last change of the record that is taken. takes says which steps
-// can take a job.
+// zero. It counts from that worker's last change of the record that is taken. takes says which
+// steps can take a job.
 func (t Trace) Takeover(takes func(*Step) bool) time.Duration {
 	fault := t.FirstFault()
 	if fault < 0 {

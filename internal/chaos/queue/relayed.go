@@ -1,9 +1,9 @@
 package queue
 
-// A queue on Redis or PostgreSQL. Its polls do not say which sources they read, and one of its steps
-// writes several. So its sources are those that the taking of a job writes, and those that are
-// written together with them before the handler begins. What the job's end writes beside them is
-// only linked: it may be the service's data, in the same transaction, and is compared.
+// A queue on Redis or PostgreSQL. Its polls do not say which sources they read, and one of its
+// steps writes several. So its sources are those that the taking of a job writes, and those that
+// are written together with them before the handler begins. What the job's end writes beside them
+// is only linked: it may be the service's data, in the same transaction, and is compared.
 
 import (
 	"maps"
@@ -64,7 +64,8 @@ func (d *Description) learnRelayed(work history.Trace) {
 	if d.Finish == "" && len(d.Ends) > 0 {
 		d.Finish = d.Ends[len(d.Ends)-1]
 	}
-	// A handler without an effect of its own may write its rows in the transaction of the job's end.
+	// A handler without an effect of its own may write its rows in the transaction of the job's
+	// end.
 	isOfService := func(source string) bool { return d.linked[source] && !d.elements[source] }
 	if i := slices.IndexFunc(work, func(s history.Step) bool { return slices.ContainsFunc(s.Sources(), isOfService) }); i >= 0 && d.LastEffect == "" {
 		d.Starts = d.Given.or(keyHandler, []string{work[i].Name})

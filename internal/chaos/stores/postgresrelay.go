@@ -1,7 +1,7 @@
 package stores
 
-// Relays a client of PostgreSQL. A request is all that it sends up to a point at which a transaction
-// can commit: a simple query, a Sync, or the end of a COPY.
+// Relays a client of PostgreSQL. A request is all that it sends up to a point at which a
+// transaction can commit: a simple query, a Sync, or the end of a COPY.
 
 import (
 	"bytes"

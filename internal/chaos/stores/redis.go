@@ -55,7 +55,8 @@ type redisServer struct {
 	touched []Touch
 	// keys has the records of each key, by its source. A source stays after its last key has gone.
 	keys map[string]map[redisKey][]history.Record
-	// groups has the streams with a consumer group, whose claims and acknowledgements notify nobody.
+	// groups has the streams with a consumer group, whose claims and acknowledgements notify
+	// nobody.
 	groups  map[redisKey]bool
 	waiters map[*waiter]bool
 }
@@ -132,7 +133,7 @@ func (s *redisServer) do(command ...string) (resp.Value, error) {
 			}
 			s.unread = s.unread[:len(s.unread)+n]
 		case value.Failed():
-			return value, fmt.Errorf("Redis refuses %s: %s", command[0], value.Text)
+			return value, fmt.Errorf("%s fails on Redis: %s", command[0], value.Text)
 		case value.Kind != resp.Push:
 			return value, nil
 		case value.Items[0].Text == "pmessage":

@@ -199,8 +199,8 @@ func (c *redisClient) block(command []string, timeout time.Duration) bool {
 	}
 }
 
-// try runs a blocking read in a MULTI, where it returns at once. As in Redis, a client that has hung
-// up takes nothing.
+// try runs a blocking read in a MULTI, where it returns at once. As in Redis, a client that has
+// hung up takes nothing.
 func (c *redisClient) try(command []string) []byte {
 	if c.isGone() {
 		return nil

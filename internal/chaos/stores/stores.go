@@ -35,7 +35,8 @@ type Server interface {
 	Relay(client net.Conn, handle Handler) error
 	// Touched returns the sources that may have changed since its last call.
 	Touched(context.Context) ([]Touch, error)
-	// Save makes the present data that of each later server of its Kind. No client may be connected.
+	// Save makes the present data that of each later server of its Kind. No client may be
+	// connected.
 	Save(context.Context) error
 	Close() error
 }
@@ -49,7 +50,8 @@ type Touch struct {
 
 // Kind starts servers that begin with the same data. It must be closed after them.
 type Kind interface {
-	// Name is the product's, such as Redis, and Port the one that a user's own server has by default.
+	// Name is the product's, such as Redis, and Port the one that a user's own server has by
+	// default.
 	Name() string
 	Port() uint16
 	// Start starts a server. If follows is set, the server gets its time from the clock.

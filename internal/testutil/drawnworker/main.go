@@ -1,7 +1,7 @@
 // Command drawnworker is a generator of workers whose true verdict is known, for the tests of
 // "simrun table --worker". A seed draws a bug, or none, and independently its spelling: the store,
-// the queue, its neighbours and the handler. Settings such as bug=no-key or store=redis replace what
-// was drawn.
+// the queue, its neighbours and the handler. Settings such as bug=no-key or store=redis replace
+// what was drawn.
 //
 //	drawnworker describe SEED [SETTING...]   prints the draw and its verdict as JSON
 //	drawnworker setup SEED [SETTING...]      creates the tables of PostgreSQL

@@ -1,7 +1,7 @@
 package main
 
-// The queue and the data on Redis. A job is a hash, and a sorted set has its due date, which a claim
-// moves to the end of the lease.
+// The queue and the data on Redis. A job is a hash, and a sorted set has its due date, which a
+// claim moves to the end of the lease.
 
 import (
 	"context"
