@@ -8,6 +8,7 @@ import (
 	"math/big"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -69,6 +70,10 @@ func (d dialect) conversionProblem(n node, opened bool) string {
 		if length := lengthOf(n.stored); length > 0 && length < n.goType.Len() {
 			return fmt.Sprintf("has %d elements, which a %v would pad with zeros", length, n.goType)
 		}
+	case kind == reflect.Map:
+		if key := reflect.Zero(n.goType.Key()); (key.CanInt() || key.CanUint()) && repeatsAnInteger(n.stored) {
+			return fmt.Sprintf("has two keys that are one integer, which a %v would merge", n.goType)
+		}
 	}
 	return ""
 }
@@ -111,6 +116,22 @@ func (d dialect) skippedByTag(n node) string {
 		return ""
 	}
 	return fmt.Sprintf("is not read into the field %s, since BSON ignores its json tag; add the tag bson:%q", field, n.key)
+}
+
+// repeatsAnInteger reports whether two keys of a document spell one number, as "1" and "01" do.
+func repeatsAnInteger(stored bson.RawValue) bool {
+	document, _ := stored.DocumentOK()
+	elements, _ := document.Elements() // it was just decoded
+	seen := map[int64]bool{}
+	for _, element := range elements {
+		if number, err := strconv.ParseInt(element.Key(), 10, 64); err == nil {
+			if seen[number] {
+				return true
+			}
+			seen[number] = true
+		}
+	}
+	return false
 }
 
 // lengthOf counts the elements of an array or the bytes of a binary value.

@@ -82,13 +82,14 @@ func TestAConversionThatChangesAValueIsRefused(t *testing.T) {
 	snakeCase := map[string]any{"order_id": "a", "cents": 5}
 	for want, err := range map[string]error{
 		"data.values.1 is an integer that a float64 would round": fitOf[in[float64]](t, plain, in[int64]{[]int64{1, 1<<53 + 1}}),
-		"no bool":                 fitOf[map[string]*bool](t, plain, map[string]int{"state": 2}),
-		"in the year 1970":        fitOf[in[*time.Time]](t, plain, in[int64]{[]int64{now.Unix()}}),
-		"in the year 57974":       fitOf[time.Time](t, plain, now.UnixMicro()),
-		"has 2 elements":          fitOf[[16]byte](t, plain, []byte{1, 2}),
-		"a [3]int would pad":      fitOf[[3]int](t, plain, []int{1, 2}),
-		"no ObjectID":             fitOf[bson.ObjectID](t, plain, "customer-123"),
-		`the tag bson:"order_id"`: fitOf[fromJSON](t, plain, snakeCase),
+		"no bool":                   fitOf[map[string]*bool](t, plain, map[string]int{"state": 2}),
+		"in the year 1970":          fitOf[in[*time.Time]](t, plain, in[int64]{[]int64{now.Unix()}}),
+		"in the year 57974":         fitOf[time.Time](t, plain, now.UnixMicro()),
+		"has 2 elements":            fitOf[[16]byte](t, plain, []byte{1, 2}),
+		"a [3]int would pad":        fitOf[[3]int](t, plain, []int{1, 2}),
+		"a map[int]int would merge": fitOf[map[int]int](t, plain, map[string]int{"1": 1, "01": 2}),
+		"no ObjectID":               fitOf[bson.ObjectID](t, plain, "customer-123"),
+		`the tag bson:"order_id"`:   fitOf[fromJSON](t, plain, snakeCase),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
