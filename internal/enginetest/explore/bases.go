@@ -71,10 +71,10 @@ func keyBases() []Base {
 	}
 }
 
-// upkeepBases reach the steps that need a wrong clock, a slow collector, a backlog or an old
-// group.
+// upkeepBases reach the steps that need a wrong clock, a slow collector, a backlog, an old group or
+// a periodic job.
 func upkeepBases() []Base {
-	const late = protocol.DeployWindow + 2*time.Minute
+	const late, tick = protocol.DeployWindow + 2*time.Minute, 4 * time.Second
 	return []Base{
 		{
 			Name: "clock set back", Started: true,
@@ -100,6 +100,13 @@ func upkeepBases() []Base {
 		{Name: "later group", Started: true, Workload: scenarios.Workload{
 			Groups: 2, DefaultStart: true, LaterGroupsAt: late, PollInterval: time.Minute, RunUntil: late,
 			PublishAt: late - 1500*time.Millisecond, Topics: []scenarios.TopicLoad{{Events: 3, Pause: time.Second}},
+		}},
+		{Name: "periodic job", Started: true, Workload: scenarios.Workload{
+			CloseAt: 10 * time.Minute, HealthEvery: 7 * time.Second, Fleet: []scenarios.Process{{
+				Name: "worker-1", Options: scenarios.EngineOptions{Options: engine.Options{ConsumerGroup: "billing"}},
+				Subscriptions: []scenarios.Subscription{{Topic: "orders"}},
+				Jobs:          []scenarios.Job{{Topic: "orders", Options: engine.ScheduleOptions{Every: tick}, Every: tick, Until: 2 * tick}},
+			}},
 		}},
 	}
 }
