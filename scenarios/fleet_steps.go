@@ -56,6 +56,8 @@ type Step struct {
 	Nth   int
 	// Fenced makes Retry name the attempt that the operator sees.
 	Fenced bool
+	// IfItFails lets Skip accept a running attempt, as the command and the console do.
+	IfItFails bool
 	// ErrorContains and OrderingKey narrow RetryAll and DismissAll.
 	ErrorContains, OrderingKey string
 	// Again repeats the very same call after that time, as a script does that has lost its answer.
@@ -202,10 +204,10 @@ func (f *fleet) operate(ctx context.Context, n *node, s Step, ref operate.Ref) e
 		return err
 	}
 	scope, request := operate.Scope{Group: s.Group, Topic: s.Topic}, onCall
-	request.DryRun = s.DryRun
+	request.DryRun, request.IfItFails = s.DryRun, s.IfItFails
 	filter := operate.Filter{Scope: scope, State: s.State, ErrorContains: s.ErrorContains, OrderingKey: s.OrderingKey}
 	f.remark(protocol.AsksToOperate, protocol.Operating{
-		Group: s.Group, Topic: s.Topic, DryRun: s.DryRun, EventID: ref.EventID, Attempt: ref.Attempt,
+		Group: s.Group, Topic: s.Topic, DryRun: s.DryRun, IfItFails: s.IfItFails, EventID: ref.EventID, Attempt: ref.Attempt,
 		ErrorContains: s.ErrorContains, OrderingKey: s.OrderingKey,
 	})
 	switch s.Do {

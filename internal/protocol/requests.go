@@ -41,6 +41,7 @@ type Message struct {
 type Operating struct {
 	Group, Topic string
 	DryRun       bool `json:",omitempty"`
+	IfItFails    bool `json:",omitempty"`
 	// The fields of the action's Ref and Filter, if it has them.
 	EventID, ErrorContains, OrderingKey string `json:",omitempty"`
 	Attempt                             int    `json:",omitempty"`

@@ -113,7 +113,14 @@ func lateStartBounds(t *testing.T) []bound {
 	thaw := eventsOf(t, run, journal.ProcessThawed)[0]
 	thawed := all(inexact, retimed(thaw, thaw.Time-slack-tick))
 	recovered := thaw.Time - lease - slack - 500*time.Millisecond // the last is a driver's time to reconnect
+	setBackAt := func(at time.Duration) edits {
+		return edits{fault(1, at-faults.ClockBackAfter, faults.Fault{Kind: faults.ClockBack, Span: time.Second})}
+	}
 	return []bound{{
+		"I3", "clock ahead", run, "without holding its lease", setBackAt(thaw.Time - lease), setBackAt(thaw.Time - lease - tick),
+	}, {
+		"I11", "clock ahead", run, "no redelivery", setBackAt(thaw.Time - lease), setBackAt(thaw.Time - lease - tick),
+	}, {
 		"I3", "freeze", run, "without holding its lease", edits{all(inexact, retimed(thaw, thaw.Time-slack))},
 		edits{unedited, all(inexact, retimed(thaw, thaw.Time-slack-tick))},
 	}, {

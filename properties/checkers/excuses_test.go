@@ -106,7 +106,7 @@ func usesOfExcuses(t *testing.T) map[string]int {
 		return regexp.MustCompile(pattern).FindAllStringSubmatch(string(source), -1)
 	}
 	reasons, uses := map[string]string{}, map[string]int{}
-	owners := map[string]string{"internal/invariant/documents.go": "I11"} // I4 and I5 ask the same question
+	owners := map[string]string{}
 	for _, match := range find(`(by\w+) += excuse\("(.+?)"`, "internal/invariant/excuses.go") {
 		reasons[match[1]] = match[2]
 	}

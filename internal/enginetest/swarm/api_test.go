@@ -42,7 +42,6 @@ var notDrawn = map[string]string{
 	"operate.Filter.OrderingKey":       "it adds one equality to a query; the tests of package operate list a key in each state",
 	"operate.Filter.OrderingKeys":      "the same for several keys; the tests of the console and the command act on them",
 	"operate.Client.Standstill":        "it returns what Overview and Health read; the console's tests stop a replica",
-	"operate.Request.IfItFails":        "the invariants know no skip of a running attempt; the tests of package engine inject faults into it",
 	"operate.Request.Revision":         "it needs a second operator; the tests of package operate put one before each write",
 	"operate.Options.Store":            "the simulation supplies it",
 	"operate.Options.Host":             "the simulation supplies it",
@@ -164,6 +163,11 @@ func TestTheWholeAPIIsDrawnOrExcused(t *testing.T) {
 		}
 		if slices.ContainsFunc(c.Workload.Fleet, func(p scenarios.Process) bool { return len(p.Jobs) > 0 }) {
 			drawn["engine.Topic.Schedule"], drawn["engine.Topic.Schedule(data)"] = true, true
+		}
+		for _, p := range c.Workload.Fleet {
+			if slices.ContainsFunc(p.Steps, func(s scenarios.Step) bool { return s.IfItFails }) {
+				drawn["operate.Request.IfItFails"] = true
+			}
 		}
 	}
 	for _, name := range api {

@@ -24,7 +24,7 @@ func (d *draw) drawPlan() faults.Plan {
 	d.each(oneOf(d, 0, 2, 4, 8, 8, 20, 20, 60), "fault", func(int) {
 		fault := terrain.DrawFault(d, kinds)
 		d.place(&fault)
-		plan.Faults = append(plan.Faults, fault)
+		plan.Faults = append(plan.Faults, d.withWarningSign(fault)...)
 		if d.has("faults in a row") && fault.Point != "" {
 			plan.Faults = append(plan.Faults, terrain.Near(d, fault, oneOf(d, fault, terrain.DrawFault(d, kinds))))
 		}
@@ -50,7 +50,9 @@ func (d *draw) drawPlan() faults.Plan {
 		return f.Kind == faults.ClockBack && setBack > 2
 	})
 	if len(d.aim.Kinds) > 0 {
-		d.each(oneOf(d, 2, 3, 5), "aimed fault", func(int) { plan.Faults = append(plan.Faults, d.aimedFault()) })
+		d.each(oneOf(d, 2, 3, 5), "aimed fault", func(int) {
+			plan.Faults = append(plan.Faults, d.withWarningSign(d.aimedFault())...)
+		})
 	}
 	return plan
 }
@@ -106,14 +108,31 @@ func (d *draw) aimedFault() faults.Fault {
 		Kind: entry.Kind, Process: faults.AnyProcess, Point: oneOf(d, d.aim.Points...), Position: oneOf(d, entry.Positions...),
 		Occurrence: 1 + d.random.IntN(oneOf(d, 1, 3, 8)),
 	}
+	isOfCall := fault.Position == faults.Unanswered || entry.Kind == faults.LateCommand
 	switch {
+	case isOfCall && slices.Contains(protocol.UserSteps, fault.Point):
+		return d.aimedFault()
 	case entry.Kind == faults.Crash:
 		fault.Span = oneOf(d, d.unit, d.lease, 2*d.lease)
+	case entry.Kind == faults.LateCommand:
+		fault.Span = min(oneOf(d, d.unit, d.lease/2, d.lease), entry.Most)
 	case entry.Span != "":
 		fault.Span = d.lease + oneOf(d, d.unit/2, 2*d.unit, d.lease)
 	}
-	if slices.Contains(protocol.UserSteps, fault.Point) && fault.Position == faults.Unanswered {
-		fault.Position = faults.Before // only a call has a reply
-	}
 	return fault
+}
+
+// withWarningSign may put a mild fault at the visit before a fault. Systems seldom fail from one
+// moment to the next, and a slow reply or a slow clock uses up the margin that the fault then needs.
+func (d *draw) withWarningSign(fault faults.Fault) []faults.Fault {
+	if fault.Point == "" || slices.Contains(protocol.UserSteps, fault.Point) || !d.has("warning signs") {
+		return []faults.Fault{fault}
+	}
+	sign := fault
+	sign.Kind, sign.Position, sign.Span, sign.Count = faults.Stall, faults.Unanswered, d.lease/4, 0
+	if d.random.IntN(3) == 0 {
+		sign.Kind, sign.Position, sign.Span = faults.Drift, faults.Before, -5*time.Minute
+	}
+	fault.Occurrence++
+	return []faults.Fault{sign, fault}
 }

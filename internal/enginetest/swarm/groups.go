@@ -1,6 +1,6 @@
 package swarm
 
-// The lives of groups: their replicas start, leave, are deployed anew, and are taken over.
+// The lives of groups: their replicas start, leave, are deployed anew, are taken over, or retire.
 
 import (
 	"cmp"
@@ -53,6 +53,10 @@ func (d *draw) drawGroup(name string, isFirst bool) {
 	case d.has("Version"):
 		d.deploy(r, "", from, max(from+d.unit, change+overlap))
 		d.drawUpgrade(r, change)
+	case d.has("a retired group"):
+		d.used["Remove"] = true
+		d.deploy(r, "", from, change)
+		d.operate(name, onEachTopic(r, scenarios.Remove, change+oneOf(d, d.unit, 2*d.lease)))
 	case d.has("a restart of the group"):
 		d.deploy(r, "", from, max(from+d.unit, change+overlap))
 		d.deploy(r, "b", change, 0)
@@ -81,15 +85,10 @@ func (d *draw) drawUpgrade(old release, at time.Duration) {
 
 // drawTakeover follows the manual's steps for replacing a group, up to a drawn one.
 func (d *draw) drawTakeover(old release, from, at time.Duration) {
-	name := old.options.ConsumerGroup
 	next := d.successorOf(old)
+	replaced := release{options: old.options, policies: next.policies}
 	settled := at + 4*d.poll + d.lease
 	var steps []scenarios.Step
-	forEachTopic := func(group string, do scenarios.Verb, when time.Duration) {
-		for _, topic := range slices.Sorted(maps.Keys(next.policies)) {
-			steps = append(steps, scenarios.Step{At: when, Do: do, Group: group, Topic: topic})
-		}
-	}
 	switch {
 	case d.has("a second takeover"):
 		d.deploy(old, "", from, 0)
@@ -98,20 +97,33 @@ func (d *draw) drawTakeover(old release, from, at time.Duration) {
 	case d.has("a rollback"):
 		d.deploy(old, "", from, 0)
 		d.deploy(next, "", at, settled)
-		forEachTopic(name, scenarios.Resume, settled+d.lease)
+		steps = onEachTopic(replaced, scenarios.Resume, settled+d.lease)
 		if d.has("Remove") {
-			forEachTopic(next.options.ConsumerGroup, scenarios.Remove, settled+2*d.lease)
+			steps = append(steps, onEachTopic(next, scenarios.Remove, settled+2*d.lease)...)
 		}
 	case d.has("Remove"):
 		d.deploy(old, "", from, at+oneOf(d, 0, 4*d.unit))
 		d.deploy(next, "", at, 0)
-		forEachTopic(name, scenarios.Remove, settled)
+		steps = onEachTopic(replaced, scenarios.Remove, settled)
 	default:
 		d.deploy(old, "", from, oneOf(d, 0, at, settled))
 		d.deploy(next, "", at, 0)
 	}
+	d.operate(old.options.ConsumerGroup, steps)
+}
+
+// onEachTopic returns an operator's action on each subscription of a release.
+func onEachTopic(r release, do scenarios.Verb, at time.Duration) (steps []scenarios.Step) {
+	for _, topic := range slices.Sorted(maps.Keys(r.policies)) {
+		steps = append(steps, scenarios.Step{At: at, Do: do, Group: r.options.ConsumerGroup, Topic: topic})
+	}
+	return steps
+}
+
+// operate adds the operator of a group's life, if that has steps.
+func (d *draw) operate(group string, steps []scenarios.Step) {
 	if steps != nil {
-		d.addVisitor(scenarios.Process{Name: name + "-operator", Options: d.processOptions(engine.Options{ConsumerGroup: "operators"}), Steps: steps})
+		d.addVisitor(scenarios.Process{Name: group + "-operator", Options: d.processOptions(engine.Options{ConsumerGroup: "operators"}), Steps: steps})
 	}
 }
 

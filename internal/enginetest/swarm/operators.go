@@ -49,6 +49,7 @@ func (d *draw) action() []scenarios.Step {
 		s.State = oneOf(d, operate.Failed, operate.Failed, operate.Pending)
 	case scenarios.Skip:
 		s.State = operate.Pending
+		s.IfItFails = d.random.IntN(3) > 0
 	case scenarios.RetryAll:
 		s.State = oneOf(d, "", operate.Failed, operate.Skipped, operate.Retrying)
 		s.Topic = oneOf(d, s.Topic, "")

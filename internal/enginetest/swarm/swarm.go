@@ -31,8 +31,8 @@ import (
 
 // Aim puts a guarantee at stake in every run. The zero value adds nothing to the draw.
 type Aim struct {
-	// Features are always on.
-	Features []string
+	// Features are always on, and each of Likely is on in a further third of the runs.
+	Features, Likely []string
 	// Each run gets some further faults of these Kinds, at early visits to these Points.
 	Kinds  []faults.Kind
 	Points []string
@@ -90,7 +90,11 @@ const (
 
 // isOn reports whether the run has a feature. That depends on nothing else that is drawn.
 func (d *draw) isOn(feature string) bool {
-	return rand.NewPCG(d.seed, hashOf(feature)).Uint64()%100 < d.percent || slices.Contains(d.aim.Features, feature)
+	percent := d.percent
+	if slices.Contains(d.aim.Likely, feature) {
+		percent += 33
+	}
+	return rand.NewPCG(d.seed, hashOf(feature)).Uint64()%100 < percent || slices.Contains(d.aim.Features, feature)
 }
 
 func hashOf(text string) uint64 {

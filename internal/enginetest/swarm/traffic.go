@@ -81,6 +81,7 @@ func (d *draw) backlog() scenarios.Message {
 	m.Options.OrderingKey = oneOf(d, "ada", "zoe")
 	m.Lanes = oneOf(d, 1, 3, m.Times)
 	vary(d, "Delay", &m.Options.Delay, 0, 3*d.unit, 25*d.unit)
+	vary(d, "a waiting backlog", &m.Options.Delay, 60*d.unit) // through which each scan has to page
 	vary(d, "Key", &m.Options.Key, fmt.Sprint("keys-", m.Number))
 	if d.random.IntN(3) == 0 {
 		m.Does = []scenarios.Call{{Ends: d.result(), Wait: d.unit}}

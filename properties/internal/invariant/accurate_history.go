@@ -82,12 +82,15 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 	}
 }
 
+// transactionLifetime is after how long MongoDB aborts a transaction by default.
+const transactionLifetime = time.Minute
+
 // holdsItsKey matches a guard's warning of a function that does not return.
 var holdsItsKey = regexp.MustCompile(`the function of \S+ has run for (\S+), and holds its key`)
 
 // isTrueWarning reports whether an error only describes what the user has done: a handler has
-// run for that long, another handler of the event runs or has just ended while this one waits, or
-// an operator has removed a group whose replica still runs.
+// run for that long or has outlasted its transaction, another handler of the event runs or has just
+// ended while this one waits, or an operator has removed a group whose replica still runs.
 func isTrueWarning(s *State, report *journal.Event) bool {
 	text := report.Data.(*journal.Problem).Error
 	if strings.Contains(text, "was deleted; it is stored again") {
@@ -101,6 +104,9 @@ func isTrueWarning(s *State, report *journal.Event) bool {
 	}
 	if waitsForClaim.MatchString(text) && strings.Contains(text, "is already in use") { // two transactions create a collection
 		return len(s.Handlers) > 1
+	}
+	if h := s.Running(report); h != nil && strings.Contains(text, "NoSuchTransaction") && s.Now-h.Started >= transactionLifetime {
+		return true
 	}
 	running := 0
 	if waitsForClaim.MatchString(text) {
@@ -210,7 +216,7 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 		} else if advised, known := parseAdvice(last.Error); known && advised != attempt.advice {
 			s.Violate("expected attempt %d of delivery %s to record the retry advice of %q; saw %+v",
 				attempt.Number, attempt.DeliveryID, last.Error, attempt.advice)
-		} else if last.Cancelled {
+		} else if last.Cancelled && !snoozesAfterSkip(attempt, last) {
 			s.Violate("expected attempt %d of delivery %s to record why its handler was cancelled; "+
 				"saw handler_error",
 				attempt.Number, attempt.DeliveryID)
@@ -230,10 +236,7 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 		}
 		// A worker that gives up was cancelled, which checkCause has judged. The lease's date may
 		// be from a clock that was ahead.
-		// Nobody is left to release a late claim that lands after its engine has closed.
-		hadClosed := s.disturbedUntil(holder.Process) > 0 &&
-			slices.ContainsFunc(s.enginesOf(holder.Process), func(e *Engine) bool { return e.until > 0 && e.until < attempt.StartedAt })
-		if !gaveUp && !hadClosed && s.Life(holder.Process) == holder.Life &&
+		if !gaveUp && s.Life(holder.Process) == holder.Life &&
 			!leaseLossExcused(s, holder.Process, s.Attempt.Before.LockedUntil-s.setBack) {
 			s.Violate("expected attempt %d of delivery %s to keep its lease; "+
 				"saw worker_lost, though the faults of %s cannot cost a lease",

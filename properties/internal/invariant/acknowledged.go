@@ -40,7 +40,8 @@ func (d *acknowledgedChecker) Observe(s *State, event *journal.Event) {
 	}
 	started := event.Data.(*journal.Attempt)
 	previous, known := d.succeeded[started.Group+"\x00"+started.Event]
-	if known && !s.isReborn(started.Event, previous.at) && previous.at <= s.earliestAction(event.Process) && !s.forgotten(previous.delivery, previous.at) {
+	isRepeat := known && !s.isReborn(started.Event, previous.at) && previous.at <= s.earliestAction(event.Process)
+	if isRepeat && !s.forgotten(previous.delivery, previous.at) && !s.excused(byClock, s.wasReapedEarly(s.Handlers[len(s.Handlers)-1])) {
 		s.Violate("expected no redelivery after a recorded success; "+
 			"saw group %s handle event %s again",
 			started.Group, started.Event)
@@ -83,4 +84,29 @@ func (d *acknowledgedChecker) Finish(*State) {}
 func (s *State) isReborn(id string, since time.Duration) bool {
 	event := s.EventOf(id)
 	return event != nil && event.key != "" && event.Stored > since
+}
+
+// forgotten reports whether the group can take a delivery's event for a new one. Retention has
+// removed the delivery, and the cursor no longer stands in for it: the publication has outlasted
+// the delivery, or the subscription was deleted and recreated after the given time.
+func (s *State) forgotten(delivery string, at time.Duration) bool {
+	known := s.deliveries[delivery]
+	if known == nil || !known.Gone {
+		return false
+	}
+	subscription := s.SubscriptionOf(known.Group, known.Topic)
+	wasDeleted := subscription != nil && subscription.recreated.step != 0 && at < subscription.recreated.at
+	return s.excused(byLongPublish, s.outlasted(delivery)) || s.excused(byHand, wasDeleted)
+}
+
+// outlasted reports whether a delivery has expired while its event was still being published. The
+// engine's options rule that out: HistoryRetention must exceed the longest publication.
+func (s *State) outlasted(delivery string) bool {
+	known := s.deliveries[delivery]
+	if known == nil || !known.Gone {
+		return false
+	}
+	at, ends := s.endOfRetention(known)
+	event := s.events[known.EventID]
+	return ends && event != nil && event.publishing >= at
 }

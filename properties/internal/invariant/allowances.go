@@ -186,7 +186,8 @@ const minSafeLease = 4 * time.Second
 
 // mayLoseLease reports whether faults can have cost the process a lease that has ended at the given
 // time. One call that fails cannot, nor one outage of less than a third of the lock timeout. Two of
-// them within one lease can.
+// them within one lease can. So can a claim that a fault has delayed until its engine has closed,
+// since nobody is left to release it.
 func (s *State) mayLoseLease(process int, at time.Duration) bool {
 	if !s.exact() {
 		return s.recentlyFaulted(process, at)
@@ -202,7 +203,8 @@ func (s *State) mayLoseLease(process int, at time.Duration) bool {
 		}
 		count++
 		isLong := d.harm == outage && d.until-d.from >= lease/3
-		if count > 1 || d.harm == lostLeases || isLong || (lease < minSafeLease && d.until > d.from) {
+		outlastsClose := slices.ContainsFunc(s.enginesOf(process), func(e *Engine) bool { return e.until > 0 && e.until <= d.until })
+		if count > 1 || d.harm == lostLeases || isLong || outlastsClose || (lease < minSafeLease && d.until > d.from) {
 			return true
 		}
 	}
@@ -212,6 +214,14 @@ func (s *State) mayLoseLease(process int, at time.Duration) bool {
 // clockIsAhead reports whether the database's clock is ahead of the true time now.
 func (s *State) clockIsAhead() bool {
 	return slices.ContainsFunc(s.ahead, func(step clockStep) bool { return step.from <= s.Now && s.Now <= step.until })
+}
+
+// wasReapedEarly reports whether a clock that was ahead can have ended a handler's attempt within
+// the lease that its worker counts on. The worker learns of that only by its next write.
+func (s *State) wasReapedEarly(h *Handler) bool {
+	isReaped := func(a *Attempt) bool { return a.Number == h.Number && a.Code == "worker_lost" }
+	isRecent := func(step clockStep) bool { return step.from <= s.Now && step.until >= s.Now-s.leaseOf(h.Process) }
+	return slices.ContainsFunc(s.AttemptsOf(h.DeliveryID), isReaped) && slices.ContainsFunc(s.ahead, isRecent)
 }
 
 // errorsSince returns from when on a fault can explain an error that the process gets now. A

@@ -117,6 +117,7 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 			s.Violate("expected Publish in %s to succeed, as its event is stored; saw %s",
 				name, publication.Error)
 		case causeKeyReused.in(publication.Error) && publication.Event != "": // see checkPublished
+		case causeUnknown.in(publication.Error) && s.hasJustFreedKey(event.Process, publication.Topic):
 		case causeClaimLost.in(publication.Error), causeTimeout.in(publication.Error), interruptedCaller(s, event):
 			// The caller's context was cancelled: by a guard, by its timeout, or by Close.
 		case causeCanceled.in(publication.Error) && a.ticks.wasStopped(s, event.Process):
@@ -144,6 +145,13 @@ func checkPromise(s *State, remark *journal.Remark) {
 	case calls.Broken:
 		s.Violate("%s", remark.Detail)
 	}
+}
+
+// hasJustFreedKey reports whether retention may have deleted an event with a Key during the
+// process's last command. A publication that has just found that Key taken cannot compare its data.
+func (s *State) hasJustFreedKey(process int, topic string) bool {
+	since := s.Now - s.stallTime(process, s.Now-s.leaseOf(process), s.Now)
+	return slices.ContainsFunc(s.Events, func(e *Event) bool { return e.Topic == topic && e.key != "" && e.collected && e.goneAt >= since })
 }
 
 // interruptedCaller reports whether the event is that of a handler that Close has cancelled.

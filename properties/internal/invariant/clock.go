@@ -28,6 +28,23 @@ func (s *State) latest(t time.Duration) time.Duration {
 	return latest
 }
 
+// highestSince is the most that the database's clock can have shown between t and now.
+func (s *State) highestSince(t time.Duration) time.Duration {
+	highest := s.Now
+	for _, step := range s.ahead {
+		if step.from <= s.Now && t <= step.until {
+			highest = max(highest, s.latest(min(step.until, s.Now)))
+		}
+	}
+	return highest
+}
+
+// latestFor is the most that the database's clock can have shown at the current write, which has
+// the given date. A write that waits for replication can be from before the clock was set back.
+func (s *State) latestFor(date time.Duration) time.Duration {
+	return max(s.latest(s.Now), min(date, s.Now+s.setBack))
+}
+
 // punctual reports whether times are exact, and no runnable task was ever kept waiting.
 func (s *State) punctual() bool { return s.exact() && s.Forced == 0 }
 

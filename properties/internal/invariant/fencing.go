@@ -55,7 +55,7 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 		stopped := !s.exact() && s.Frozen(event.Process)
 		stalled := !s.exact() && s.stalledSince(event.Process, s.Now)
 		if h := s.Running(event); h != nil && s.checkedUnless(byFreeze, stopped) &&
-			!f.wasGranted(s, h, s.earliest(s.Now)) && !s.excused(byStall, stalled) {
+			!f.wasGranted(s, h, s.earliest(s.Now)) && !s.excused(byStall, stalled) && !s.excused(byClock, s.wasReapedEarly(h)) {
 			s.Violate("expected handlers to start only under a lease; "+
 				"saw %s start attempt %d of delivery %s without holding its lease",
 				s.Journal.ProcessName(event.Process), h.Number, h.DeliveryID)
@@ -78,6 +78,9 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 		checkEnded(s, s.Attempt, event)
 		return
 	}
+	if requestsSkip(s.Attempt, event) {
+		return
+	}
 	s.checked()
 	before, now := s.Attempt.Before, s.Attempt.After
 	if before.Token == "" {
@@ -96,8 +99,7 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 		// The worker itself gave up; I14 checks that it had a reason.
 	case now.Code == "worker_lost":
 		checkCancelled(s, before)
-		// A write that waits for replication can be from before the clock was set back.
-		if before.LockedUntil > max(s.latest(s.Now), min(now.EndedAt, s.Now+s.setBack)) {
+		if before.LockedUntil > s.latestFor(now.EndedAt) {
 			s.Violate("expected only expired leases to be reaped; "+
 				"saw %s reap attempt %d of delivery %s with %v left",
 				writer, now.Number, now.DeliveryID, before.LockedUntil-s.Now)

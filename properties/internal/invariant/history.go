@@ -79,6 +79,7 @@ type operation struct {
 	until      time.Duration
 	ended      time.Duration // of the attempt, according to the reply
 	status     string
+	isSnooze   bool // which an operator's skip keeps from applying
 	mismatched bool // the reply is about another attempt or token than the request
 }
 
@@ -129,6 +130,8 @@ func (h *history) observe(s *State, event *journal.Event) {
 	case journal.Wrote:
 		if operatorStep(event) {
 			h.operatorWrote(s, event)
+		} else if completesSkip(s.Attempt, event) {
+			h.addExternal(skips, h.earliestEffect(), s.Attempt.After.DeliveryID, s.Attempt.After.Number, event)
 		}
 		if s.Attempt != nil {
 			h.wrote(s.Attempt, event, event.Data.(*journal.Write).Point)
@@ -155,6 +158,7 @@ func (h *history) called(s *State, event *journal.Event, request *journal.Questi
 	o := &operation{
 		verb: verb, process: event.Process, task: event.Task, call: h.events, ret: never, step: event.Step, at: event.Time,
 		delivery: request.Delivery, number: request.Number, key: request.Key, token: request.Token,
+		isSnooze: point == protocol.AttemptSnooze,
 	}
 	switch verb {
 	case claims, renews:
@@ -236,7 +240,7 @@ func (h *history) returned(s *State, event *journal.Event, reply *journal.Answer
 	for _, o := range pending {
 		o.ret, o.step, o.at = h.events, event.Step, event.Time
 		switch {
-		case reply.Result == journal.Refused:
+		case reply.Result == journal.Refused, o.isSnooze && reply.Documents == 0 && s.attempts[o.key] != nil && s.attempts[o.key].skipRequested:
 			o.delivery, o.key, o.token = "", "", "" // not applied, so it belongs to no history
 		case reply.Result == journal.Duplicate, reply.Document == nil && reply.Documents == 0:
 			o.result = missed
@@ -313,13 +317,18 @@ func (h *history) assignReap(write reapWrite) {
 	}
 }
 
-// deleted records a removal by retention or by an operator. In a replica set it may have happened
-// long before the journal shows it.
-func (h *history) deleted(s *State, verb verb, event *journal.Event, key string) {
-	call := h.events
+// earliestEffect is from when on the current write can have had its effect. After a fault of the
+// replica set, that may be long before the journal shows it.
+func (h *history) earliestEffect() int {
 	if h.writesMayLag {
-		call = 0
+		return 0
 	}
+	return h.events
+}
+
+// deleted records a removal by retention or by an operator.
+func (h *history) deleted(s *State, verb verb, event *journal.Event, key string) {
+	call := h.earliestEffect()
 	if attempt := s.attempts[key]; attempt != nil {
 		h.addExternal(verb, call, attempt.DeliveryID, attempt.Number, event)
 	} else if s.deliveries[key] != nil {

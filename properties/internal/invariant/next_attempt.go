@@ -67,12 +67,13 @@ func (n *numberingChecker) Observe(s *State, event *journal.Event) {
 		return
 	}
 	checkDueDate(s, s.Attempt, event)
+	checkSkipIsObeyed(s, s.Attempt, event)
 	now := s.Attempt.After
 	if before := s.Attempt.Before; before != nil {
 		if before.Status == "pending" && now.Status == "error" {
 			checkAdvice(s, now, event.Process)
 		}
-		if before.Token == "" && now.Token != "" && s.latest(s.Now) < now.Due {
+		if before.Token == "" && now.Token != "" && s.latestFor(now.StartedAt) < now.Due {
 			s.Violate("expected attempt %d of delivery %s to wait for its backoff; "+
 				"saw it claimed %v early",
 				now.Number, now.DeliveryID, now.Due-s.Now)
@@ -107,7 +108,7 @@ func (n *numberingChecker) Observe(s *State, event *journal.Event) {
 			s.Violate("expected the retry of delivery %s to be due at %v; saw %v",
 				now.DeliveryID, delivery.retry.at, now.Due)
 		}
-	} else if subscription != nil {
+	} else if subscription != nil && !completesSkip(s.Attempt, event) {
 		checkPolicy(s, s.policies(subscription, event.Process), earlier, now, event.Process)
 	}
 	if delivery == nil {
@@ -124,6 +125,9 @@ func (n *numberingChecker) Observe(s *State, event *journal.Event) {
 func checkRetriesRanOut(s *State, delivery *Delivery, process int) {
 	last := s.finalAttempt(delivery, process)
 	subscription := s.SubscriptionOf(delivery.Group, delivery.Topic)
+	if last != nil && last.skipRequested && last.Code != "skipped" {
+		s.Violate("expected delivery %s to end as skipped, as an operator has asked; saw it fail", delivery.ID)
+	}
 	if last == nil || subscription == nil || !subscription.mayRetry(last) {
 		return
 	}

@@ -190,7 +190,8 @@ func checkDeletion(s *State, deletion *journal.Event) {
 func checkEventCouldGo(s *State, event *Event) {
 	hadGroup := false
 	for _, subscription := range s.Subscriptions {
-		hadGroup = hadGroup || subscription.Topic == event.Topic
+		wasRemovedBefore := subscription.gone && subscription.removed && subscription.goneAt < min(event.Stored, s.stampedAt(event.First.Sequence))
+		hadGroup = hadGroup || (subscription.Topic == event.Topic && !wasRemovedBefore)
 		isOwed := event.Acknowledged && s.Deserves(subscription, event)
 		hasDelivery := subscription.Topic == event.Topic && firstDelivery(s, subscription.Group, event.ID) != nil
 		if !subscription.gone && !subscription.removing && (isOwed || hasDelivery) {

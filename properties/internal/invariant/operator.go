@@ -150,13 +150,9 @@ func (s *State) heldBack(process int, subscription *Subscription) bool {
 	return subscription.paused || subscription.pauseChanged > 0 && !s.hasSeenPauseState(process, subscription)
 }
 
-// operatorWrote adds an operator's write to the history. After a replica set fault, it may have
-// taken effect long before the journal shows it.
+// operatorWrote adds an operator's write to the history.
 func (h *history) operatorWrote(s *State, event *journal.Event) {
-	call := h.events
-	if h.writesMayLag {
-		call = 0
-	}
+	call := h.earliestEffect()
 	switch d, a := s.Delivery, s.Attempt; {
 	case reopened(d, event):
 		h.addExternal(reopens, call, d.After.ID, d.After.retry.after, event)

@@ -135,7 +135,7 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 			continue
 		}
 		wasDeleted := subscription.recreated.step != 0 && other.Started <= subscription.recreated.at+s.shortestLease(other.Process)
-		if !s.excused(byLostLease, !s.HoldsLease(other)) && !s.excused(byHand, wasDeleted && subscription.Ordered) {
+		if !s.excused(byLostLease, !s.heldLease(other, s.highestSince(other.Started))) && !s.excused(byHand, wasDeleted && subscription.Ordered) {
 			s.Violate("expected one handler at a time; saw event %s start while event %s holds its lease",
 				started.EventID, other.EventID)
 		}
@@ -149,7 +149,7 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 		}
 	}
 	// An event whose Key was used again has the place of the delivery that the group still had.
-	if this != nil && o.createdAt[started.DeliveryID] > this.step {
+	if this != nil && (this.key == "" || o.createdAt[started.DeliveryID] > this.step) {
 		o.checkEarlierEvents(s, subscription, started, this)
 	}
 }

@@ -184,8 +184,8 @@ func (s *State) overdue(p partialState) string {
 		return ""
 	}
 	until := s.servedUntil(p.group, p.topic)
-	if p.repaired {
-		until = p.repairedAt
+	if p.repaired { // an operator may complete its own action after the last replica has left
+		until = min(until, p.repairedAt)
 	}
 	undisturbed, _ := s.undisturbedSince(p.group)
 	since := max(p.since, undisturbed, s.servedSince(p.group, p.topic))

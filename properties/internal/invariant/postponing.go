@@ -135,6 +135,9 @@ func checkFailureIsDue(s *State, attempt *Attempt, h *Handler, event *journal.Ev
 	if h == nil || subscription == nil || subscription.AtMostOnce || pointOf(event) != string(protocol.AttemptFail) {
 		return
 	}
+	if snoozesAfterSkip(attempt, h) {
+		return
+	}
 	if h.interrupted() || causeSnoozed.begins(h.Error) && (!h.Cancelled || causeTimeout.begins(h.cause)) {
 		s.Violate("expected attempt %d of delivery %s to run again after %q; saw it fail, which spends a retry",
 			attempt.Number, attempt.DeliveryID, h.Error)

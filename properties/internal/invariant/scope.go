@@ -31,7 +31,7 @@ func checkScope(s *State, event *journal.Event) {
 	default:
 		return
 	}
-	if asked.DryRun || group != asked.Group || topic != cmp.Or(asked.Topic, topic) {
+	if asked.DryRun || (requestsSkip(s.Attempt, event) && !asked.IfItFails) || group != asked.Group || topic != cmp.Or(asked.Topic, topic) {
 		s.Violate("expected an action to change only what it names, %+v; saw it change topic %s of group %s", asked, topic, group)
 	} else if d != nil && commitsAction(point) && !s.isSelected(asked, d) {
 		s.Violate("expected an action to change only what it names, %+v; saw it change delivery %s, which has %d attempts",
