@@ -1,9 +1,9 @@
 package queue
 
 // A queue on Redis or PostgreSQL. Its polls do not say which sources they read, and one of its
-// steps writes several. So its sources are those that the taking of a job writes, and those that
-// are written together with them before the handler begins. What the job's end writes beside them
-// is only linked: it may be the service's data, in the same transaction, and is compared.
+// steps writes several. So its sources are those that a poll writes as it takes a job, and those
+// that are written together with them before the handler begins. What the job's end writes beside
+// them is only linked: it may be the service's data, in the same transaction, and is compared.
 
 import (
 	"maps"
@@ -90,7 +90,13 @@ func transientSources(work history.Trace) (sources []string) {
 // proposeSources returns the queue's. The handler begins with a call, or with a write that nothing
 // links to the queue, and at the latest in the queue's last step.
 func (d *Description) proposeSources(work history.Trace, transient []string) []string {
-	taken := d.sourcesOfTaking(work)
+	taken := d.polledSources(work)
+	if len(taken) == 0 { // the workers read before they write, so any write may be the handler's
+		for i := 0; i < len(work) && len(taken) == 0; i++ {
+			taken = d.publishedSources(&work[i])
+		}
+		return taken
+	}
 	reached := linkedTo(taken, work)
 	handler := slices.IndexFunc(work, func(s history.Step) bool { return !writesAny(&s, reached) && !writesAny(&s, transient) })
 	last := len(work) - 1
@@ -100,22 +106,29 @@ func (d *Description) proposeSources(work history.Trace, transient []string) []s
 	return linkedTo(taken, work[:max(0, min(handler, last))])
 }
 
-// sourcesOfTaking returns what the first command of a job writes, and each poll. After a call, or
-// in the last step, the handler may have joined that transaction. Then only what was published
-// counts, and of elements only what is removed.
-func (d *Description) sourcesOfTaking(work history.Trace) (sources []string) {
-	hasCalled, isFirst := false, true
+// polledSources returns what the polls among a job's steps write. After a call, or in the last
+// step, the handler may have joined that transaction.
+func (d *Description) polledSources(work history.Trace) (sources []string) {
+	hasCalled := false
 	for i, step := range work {
 		hasCalled = hasCalled || step.Kind == history.Call
-		if step.Request == "" || !(isFirst || d.polls[step.Request]) {
-			continue
+		switch {
+		case !d.polls[step.Request]:
+		case hasCalled || i == len(work)-1:
+			sources = withOnce(sources, d.publishedSources(&step)...)
+		default:
+			sources = withOnce(sources, step.Sources()...)
 		}
-		isFirst = false
-		mayHandle := hasCalled || i == len(work)-1
-		for _, c := range step.Changed {
-			if !mayHandle || (d.published[c.Source] && (c.Deletes || !c.IsElement)) {
-				sources = withOnce(sources, c.Source)
-			}
+	}
+	return sources
+}
+
+// publishedSources returns the published sources that may be the queue's in a step that may be the
+// handler's: rows, which are compared anyway, and elements that it removes.
+func (d *Description) publishedSources(step *history.Step) (sources []string) {
+	for _, c := range step.Changed {
+		if d.published[c.Source] && (c.Deletes || !c.IsElement) {
+			sources = withOnce(sources, c.Source)
 		}
 	}
 	return sources

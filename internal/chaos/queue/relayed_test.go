@@ -47,6 +47,8 @@ func TestOnlyWhatTakesAJobIsLeftOutAsTheQueues(t *testing.T) {
 		{"no other effect", "add +Jobs, claim ~Jobs, end -Jobs +Ledger", "", "end", "end"},
 		{"a call after the end", "add +wait, claim -wait +active, end -active +ledger, call", "active wait", "call", ""},
 		{"a lock held by a transaction", "add +Jobs, call, commit -Jobs +Ledger", "", "call", "commit"},
+		{"no claim", "add +Jobs, book +Ledger, end ~Jobs", "", "book", "end"},
+		{"no claim, and data in the first step", "add +Jobs +Orders, book ~Orders +Ledger, call, end ~Jobs ~Orders", "", "call", "end"},
 		{"one script", "add +wait +total, claim -wait ~total +ledger", "wait", "", ""},
 		{"an early acknowledgement", "add +wait, claim -wait, hold +Held, ack -Held, call, book +ledger", "wait", "call", ""},
 		{"a registry", "add +wait +Job, claim -wait +next, enter +Run ~Job, start -next ~Job, call, end -Run ~Job", "Run next wait", "call", "end"},
