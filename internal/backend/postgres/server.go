@@ -97,17 +97,9 @@ func (s *server) path(name string) string { return filepath.Join(s.dir, name) }
 
 // awaitReady reads postmaster.pid, as pg_ctl does.
 func (s *server) awaitReady() error {
-	const segmentLine, statusLine = 6, 7
 	for timeout := time.After(time.Minute); ; {
-		content, _ := os.ReadFile(s.path("data/postmaster.pid")) // it may not exist yet
-		lines := strings.Split(string(content), "\n")
-		if len(lines) > statusLine && strings.TrimSpace(lines[statusLine]) == "ready" {
-			var key uint64
-			var segment int
-			if _, err := fmt.Sscan(lines[segmentLine], &key, &segment); err != nil {
-				return err
-			}
-			return install.FreeOnExit(segment)
+		if isReady, err := install.Adopt(s.path("data")); isReady || err != nil {
+			return err
 		}
 		select {
 		case <-s.postmaster.Done():

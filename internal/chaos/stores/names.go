@@ -4,6 +4,8 @@ package stores
 // from the first change that it makes. From then on a fault can also come before it.
 
 import (
+	"fmt"
+	"hash/maphash"
 	"regexp"
 	"slices"
 	"strings"
@@ -69,11 +71,23 @@ func shorten(all []string, shown int) string {
 // an ID does not.
 var plainWord = regexp.MustCompile(`^[a-z_]{2,20}$`)
 
-// signatureOf joins the general form of a request with the plain words among its arguments.
+// digest stands for a text that may hold a secret, since a signature is printed if its request
+// fails.
+func digest(text string) string {
+	return fmt.Sprintf("~%08x", uint32(maphash.String(digestSeed, text)))
+}
+
+var digestSeed = maphash.MakeSeed()
+
+// signatureOf joins the general form of a request with a digest of the plain words among its
+// arguments.
 func signatureOf(request string, arguments []string) string {
 	words := slices.DeleteFunc(slices.Clone(arguments), func(word string) bool { return !plainWord.MatchString(word) })
+	if len(words) == 0 {
+		return request
+	}
 	slices.Sort(words)
-	return strings.Join(append([]string{request}, slices.Compact(words)...), " ")
+	return request + " " + digest(strings.Join(slices.Compact(words), " "))
 }
 
 // together is the signature of a transaction so far, with a further request. A loop's repeats count

@@ -3,6 +3,7 @@ package stores
 // A private PostgreSQL, on a copy of a data directory that initdb has made once.
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
@@ -11,8 +12,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/jackc/pgx/v5"
@@ -115,32 +114,19 @@ func (s *postgresServer) launch(ctx context.Context) error {
 	}
 	// Each part is given, so that no variable such as PGHOST can lead to another server.
 	address := url.Values{"host": {s.dir}, "port": {"5432"}, "sslmode": {"disable"}, "search_path": {"pg_catalog"}, "lock_timeout": {"10s"}}
-	err := s.start(ctx, command, func() (err error) {
+	err := s.start(ctx, command, func() error {
+		isReady, err := install.Adopt(s.data())
+		if !isReady {
+			return cmp.Or(err, errors.New("it is not ready"))
+		}
 		s.conn, err = pgx.Connect(ctx, "postgres://"+postgresName+"@/"+postgresName+"?"+address.Encode())
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if _, err := s.conn.Exec(ctx, postgresFunctions); err != nil {
-		return err
-	}
-	return s.freeMemoryOnExit()
-}
-
-// freeMemoryOnExit keeps a killed server from leaking its System V segment.
-func (s *postgresServer) freeMemoryOnExit() error {
-	const segmentLine = 6
-	content, err := os.ReadFile(filepath.Join(s.data(), "postmaster.pid"))
-	if err != nil {
-		return err
-	}
-	keyAndID := strings.Fields(strings.Split(string(content), "\n")[segmentLine])
-	segment, err := strconv.Atoi(keyAndID[len(keyAndID)-1])
-	if err != nil {
-		return err
-	}
-	return install.FreeOnExit(segment)
+	_, err = s.conn.Exec(ctx, postgresFunctions)
+	return err
 }
 
 func (s *postgresServer) URL(address string) string {

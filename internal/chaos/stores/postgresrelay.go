@@ -145,15 +145,18 @@ func (c *postgresClient) serve(message []byte) bool {
 	return true
 }
 
-// generalSQL masks the numbers and IDs in a statement.
+// generalSQL returns the first word of a statement, and a digest without its numbers and IDs.
 func generalSQL(text string) string {
 	words := strings.Fields(text)
+	if len(words) == 0 {
+		return ""
+	}
 	for i, word := range words {
 		if strings.ContainsAny(word, "0123456789'") { // any other is a keyword or a name
 			words[i] = state.General(word)
 		}
 	}
-	return strings.Join(words, " ")
+	return state.General(words[0]) + " " + digest(strings.Join(words, " "))
 }
 
 // refusal fails as a statement would.

@@ -130,6 +130,9 @@ func commandSignature(command []string) string {
 			sum = fmt.Sprintf("%x", sha1.Sum([]byte(arguments[0])))
 		}
 		name = fmt.Sprintf("script %.6s", sum)
+		if arguments[1] == "0" { // it has no key
+			return signatureOf(name, arguments[2:])
+		}
 		arguments = arguments[2:]
 	}
 	if len(arguments) == 0 {

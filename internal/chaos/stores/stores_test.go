@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -29,6 +30,8 @@ type relayed struct {
 	mu    sync.Mutex
 	steps []string
 }
+
+var digests = regexp.MustCompile(`~\w{8}`)
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -66,13 +69,13 @@ func start(t *testing.T, kind Kind) *relayed {
 func (r *relayed) handle(request *Request) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if strings.HasSuffix(request.Signature, "refused") {
+	if strings.HasSuffix(request.Signature, digest("refused")) {
 		request.Refuse()
 		return true
 	}
 	request.Send(func(wait func()) { wait() })
 	for _, touch := range must(r.Touched(context.Background())) {
-		r.steps = append(r.steps, request.Signature+" > "+touch.Source)
+		r.steps = append(r.steps, digests.ReplaceAllString(request.Signature, "~")+" > "+touch.Source)
 	}
 	if request.Waits {
 		r.waits <- struct{}{}
@@ -152,7 +155,7 @@ func TestABlockingReadOfRedisIsAStepOfItsOwnClient(t *testing.T) {
 	if got := <-taken; got != "jobs 7" {
 		t.Errorf("want the job, got %q", got)
 	}
-	const transaction = "MULTI; HSET job:* open status; LPUSH jobs"
+	const transaction = "MULTI; HSET job:* ~; LPUSH jobs"
 	r.wantSteps(t, transaction+" > redis:job:*", transaction+" > redis:jobs", "BRPOP jobs > redis:jobs")
 	if got := worker("MULTI", "SET word refused", "EXEC") + worker("EXISTS word"); got != "EXECABORT injected refusal0" {
 		t.Errorf("want a refusal without effect, got %q", got)
@@ -194,7 +197,7 @@ func TestAStepOfPostgresIsACommit(t *testing.T) {
 		must(conn.Exec(ctx, "update orders set status = $1 where id = 1", "paid"))
 		must(conn.Exec(ctx, end))
 	}
-	r.wantSteps(t, "begin; update orders set status = $* where id = * paid; commit > public.orders")
+	r.wantSteps(t, "begin ~; update ~ ~; commit ~ > public.orders")
 	if _, err := conn.Exec(ctx, "insert into orders (status) values ($1)", "refused"); err == nil || !strings.Contains(err.Error(), "injected refusal") {
 		t.Errorf("want a refusal, got %v", err)
 	}

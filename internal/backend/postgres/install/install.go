@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 )
 
 var errUnavailable = errors.New("PostgreSQL is not available")
@@ -79,4 +80,21 @@ func Chown(path string) error {
 		return nil
 	}
 	return os.Lchown(path, nobody, nobody)
+}
+
+// Adopt reports whether the server of a data directory is ready. It then keeps that server from
+// leaking its shared memory if it is killed.
+func Adopt(data string) (isReady bool, err error) {
+	const segmentLine, statusLine = 6, 7
+	content, _ := os.ReadFile(filepath.Join(data, "postmaster.pid")) // it may not exist yet
+	lines := strings.Split(string(content), "\n")
+	if len(lines) <= statusLine || strings.TrimSpace(lines[statusLine]) != "ready" {
+		return false, nil
+	}
+	var key uint64
+	var segment int
+	if _, err = fmt.Sscan(lines[segmentLine], &key, &segment); err == nil {
+		err = freeOnExit(segment)
+	}
+	return err == nil, err
 }

@@ -15,8 +15,8 @@ func unprivileged(cmd *exec.Cmd) {
 	}
 }
 
-// FreeOnExit marks a System V segment for removal, so that a killed server does not leak it.
-func FreeOnExit(segment int) error {
+// freeOnExit marks a System V segment for removal, so that a killed server does not leak it.
+func freeOnExit(segment int) error {
 	_, err := unix.SysvShmCtl(segment, unix.IPC_RMID, nil)
 	return err
 }

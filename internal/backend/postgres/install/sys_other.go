@@ -11,5 +11,4 @@ import (
 
 func unprivileged(*exec.Cmd) {}
 
-// FreeOnExit fails.
-func FreeOnExit(int) error { return errors.ErrUnsupported }
+func freeOnExit(int) error { return errors.ErrUnsupported }
