@@ -40,7 +40,7 @@ func Postgres() (Kind, error) {
 		return nil, err
 	}
 	if err = install.Chown(f.root); err == nil {
-		err = lockstep.Run(programs.Command(f.root, "initdb", "--no-sync", "--auth=trust", "--username="+postgresName,
+		err = lockstep.Run(programs.Command(f.root, "initdb", "--no-sync", "-A", "trust", "--username="+postgresName,
 			"--encoding=UTF8", "--no-locale", "--wal-segsize=1", f.template()))
 	}
 	if err != nil {

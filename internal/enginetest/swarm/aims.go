@@ -24,8 +24,8 @@ var (
 		},
 	}
 
-	// NextAttempt kills and pauses workers around the failures of handlers, and delays their writes,
-	// while operators and deploys change what follows a failure.
+	// NextAttempt kills and pauses workers around the failures of handlers, and delays their
+	// writes, while operators and deploys change what follows a failure.
 	NextAttempt = Aim{
 		Features: []string{"replicas", "lasting failures", "MaxRetries"},
 		Likely:   []string{"Snooze", "Delay", "Retry", "Skip", "Version", "Replaces", "a rollback"},

@@ -123,7 +123,7 @@ func (d *draw) aimedFault() faults.Fault {
 }
 
 // withWarningSign may put a mild fault at the visit before a fault. Systems seldom fail from one
-// moment to the next, and a slow reply or a slow clock uses up the margin that the fault then needs.
+// moment to the next, and a slow reply or a slow clock uses up the margin that the fault needs.
 func (d *draw) withWarningSign(fault faults.Fault) []faults.Fault {
 	if fault.Point == "" || slices.Contains(protocol.UserSteps, fault.Point) || !d.has("warning signs") {
 		return []faults.Fault{fault}
