@@ -61,3 +61,20 @@ func TestOnlyWhatTakesAJobIsLeftOutAsTheQueues(t *testing.T) {
 		}
 	}
 }
+
+func TestARegisterOfClientsThatNoJobWritesIsTheQueues(t *testing.T) {
+	d := describeRelayed(t, "add +Jobs +Orders +Clients, claim ~Jobs, pay ~Orders, end -Jobs")
+	idle := history.Step{Name: "timer"}
+	for _, source := range []string{"Clients", "Orders"} {
+		idle.Changed = append(idle.Changed, history.Change{RecordID: history.RecordID{Source: source}})
+	}
+	published := history.Step{Process: history.Publisher, Request: "add", Changes: true, Changed: slices.Concat(idle.Changed, d.Life[0].Changed)}
+	run := &history.Run{Trace: append(history.Trace{published}, d.Life...)}
+	d, err := d.WithIdle(history.Trace{idle}).WithLife([]*history.Run{run}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := d.LeftOut(); !slices.Equal(got, []string{"Clients"}) {
+		t.Errorf("want only the register left out, got %q", got)
+	}
+}
