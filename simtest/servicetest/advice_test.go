@@ -36,6 +36,9 @@ func wantStatus(t *testing.T, options simtest.Options, open opener, want simtest
 }
 
 func TestLineForSurplusSessionsHidesNoFailedLogout(t *testing.T) {
+	advised := map[time.Duration]string{
+		24 * time.Hour: "redis:session:*.surplus", 30 * time.Minute: "redis:session:*.kept", time.Minute: "redis:session:*.kept",
+	}
 	program := func(ttl time.Duration, fixed bool) opener {
 		return ignoring(flowing{
 			serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
@@ -55,10 +58,10 @@ func TestLineForSurplusSessionsHidesNoFailedLogout(t *testing.T) {
 				}
 				return err
 			},
-		}.open, "redis:session:*.surplus")
+		}.open, advised[ttl])
 	}
 	options := only(faults.LoseCall, faults.LoseReply, faults.Crash)
-	for _, ttl := range []time.Duration{24 * time.Hour, 30 * time.Minute} {
+	for ttl := range advised {
 		wantPass(t, options, program(ttl, true), "")
 		wantFindings(t, options, program(ttl, false), "POST /logout/* leaves extra redis:session:*")
 	}

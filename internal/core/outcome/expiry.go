@@ -110,6 +110,10 @@ const Surplus = "a failed try or a repeat can leave a surplus key, until it expi
 // other keys.
 func SurplusOf(source string) string { return column{source, "surplus"}.String() }
 
+// KeptOf returns the name by which a user ignores a source, except that its keys must be deleted
+// where the reference deletes them.
+func KeptOf(source string) string { return column{source, "kept"}.String() }
+
 // Leftovers returns the surplus keys that Compare passes over. They are no finding.
 func (f *Form) Leftovers(before, want, got *Snapshot) Outcome {
 	c := &comparison{Form: f, before: before, want: want, got: got}
@@ -125,15 +129,16 @@ func (f *Form) Leftovers(before, want, got *Snapshot) Outcome {
 	return Of(all...)
 }
 
-// Deletion counts the keys with a TTL that a source has before a step, and those that it deletes.
+// Deletion counts the keys of a source that a step finds and whose TTL outlasts it, and those of
+// them that it deletes.
 type Deletion struct{ Had, Deleted int }
 
 // Deletions returns those of one step by their sources. It goes by the stored keys, since the
 // canonical form cannot tell a session that should be gone from one that a repeat has added.
 func (f *Form) Deletions(course Course) map[string]Deletion {
-	after, end := f.expiringKeys(course.After), f.expiringKeys(course.End)
+	after, end := f.expiringKeys(course.After, 0), f.expiringKeys(course.End, 0)
 	all := map[string]Deletion{}
-	for key, source := range f.expiringKeys(course.Before) {
+	for key, source := range f.expiringKeys(course.Before, max(0, course.After.Lasted-course.Before.Lasted)) {
 		d := all[source]
 		d.Had++
 		if after[key] == "" || end[key] == "" {
@@ -144,11 +149,11 @@ func (f *Form) Deletions(course Course) map[string]Deletion {
 	return all
 }
 
-// expiringKeys has the source of each key with a TTL.
-func (f *Form) expiringKeys(listing Listing) map[string]string {
+// expiringKeys has the source of each key whose TTL exceeds the given one.
+func (f *Form) expiringKeys(listing Listing, ttl time.Duration) map[string]string {
 	sources := map[string]string{}
 	for _, r := range listing.Records {
-		if r.TTL > 0 {
+		if r.TTL > ttl {
 			sources[r.Get(state.KeyField)] = f.SourceOf(r)
 		}
 	}

@@ -105,9 +105,22 @@ type Listing struct {
 	// Records has the data, and Lags the records of the kind state.Lag.
 	Records []state.Record
 	Lags    []state.Record `json:",omitempty"`
+	// Omitted has the records that are not compared.
+	Omitted []state.Record `json:",omitempty"`
 	// Start is the run's wall clock at its beginning. Lasted is how far any clock has moved since.
 	Start  time.Time
 	Lasted time.Duration
+}
+
+// With returns a listing whose Records also have the selected ones of Omitted.
+func (l Listing) With(selects func(state.Record) bool) Listing {
+	l.Records = slices.Clip(l.Records)
+	for _, r := range l.Omitted {
+		if selects(r) {
+			l.Records = append(l.Records, r)
+		}
+	}
+	return l
 }
 
 // Snapshot is a state in canonical form.

@@ -55,7 +55,7 @@ const plainName, logName, cacheName = "uploads", "history", "cache"
 const truncating, updating, appending = "truncate", "read-write", "append"
 
 // How long a session lasts.
-const aDay, anHour = "24h", "1h"
+const aDay, anHour, minutes = "24h", "1h", "15m"
 
 // dimensions has the values of each field of a Draw.
 func dimensions(stores []string) [][]string {
@@ -74,7 +74,7 @@ func dimensions(stores []string) [][]string {
 		{noExtra, sessionRow, auditRow, clientAddress, varyingAnswer, tryCounter},
 		{plainName, logName, cacheName},
 		{truncating, updating, appending},
-		{aDay, anHour},
+		{aDay, anHour, minutes},
 	}
 }
 

@@ -15,15 +15,17 @@ import (
 // surplusKeys returns the keys that may be spare, and those that should be gone.
 func (l *Library) surplusKeys(got *observed.Observation, id scene.ID) (spare, undeleted outcome.Outcome) {
 	usual := l.Usual(id)
-	hasTTL := slices.ContainsFunc(got.State.Records, func(r state.Record) bool { return r.TTL > 0 })
+	end := got.State.With(l.isRevoked)
+	hasTTL := slices.ContainsFunc(end.Records, func(r state.Record) bool { return r.TTL > 0 })
 	if !hasTTL || len(got.Sent()) != len(usual.Plain.Sent()) {
 		return nil, nil
 	}
-	for _, d := range usual.Form.Leftovers(usual.Before, usual.Ends[0], usual.Form.Apply(got.State)) {
+	for _, d := range usual.Form.Leftovers(usual.Before, usual.Ends[0], usual.Form.Apply(end)) {
+		isOfSource := func(r state.Record) bool { return l.Form.SourceOf(r) == d.Source }
 		if l.isInOrder(got, id) && l.missesDeletion(got, d.Source) {
 			d.Tolerated = ""
 			undeleted = append(undeleted, d.Because("a run without faults deletes that key"))
-		} else {
+		} else if !slices.ContainsFunc(end.Omitted, isOfSource) { // the reference lists none of those
 			spare = append(spare, d)
 		}
 	}
@@ -33,8 +35,21 @@ func (l *Library) surplusKeys(got *observed.Observation, id scene.ID) (spare, un
 // missesDeletion reports whether a step has found its usual keys in a source, and deleted fewer.
 func (l *Library) missesDeletion(got *observed.Observation, source string) bool {
 	for step, usual := range l.Deletions {
-		own := l.Form.Deletions(outcome.Course{Before: got.Between[step], After: got.After(step), End: got.State})[source]
+		own := l.Form.Deletions(outcome.Course{
+			Before: got.Between[step].With(l.isRevoked), After: got.After(step).With(l.isRevoked), End: got.State.With(l.isRevoked),
+		})[source]
 		if own.Had >= usual[source].Had && own.Deleted < usual[source].Deleted {
+			return true
+		}
+	}
+	return false
+}
+
+// isRevoked reports whether a step deletes keys of that kind. They must then go even if their TTL
+// is too short to compare them otherwise.
+func (l *Library) isRevoked(r state.Record) bool {
+	for _, usual := range l.Deletions {
+		if usual[l.Form.SourceOf(r)].Deleted > 0 {
 			return true
 		}
 	}

@@ -25,8 +25,6 @@ type Observation struct {
 	HostReplies []HostReply
 	// State is what the run has left. It has no Records if the run has not come to its end.
 	State outcome.Listing
-	// Omitted has the records that player.Options.Omits has kept out of State.
-	Omitted []state.Record `json:",omitempty"`
 	// IsRestless says that the state had not stopped changing.
 	IsRestless bool
 	// Replies has each answer with its body, if the application has caches.

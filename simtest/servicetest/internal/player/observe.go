@@ -39,12 +39,11 @@ func (p *Player) read() (outcome.Listing, error) {
 		}
 	}
 	records = p.app.anonymous(append(records, stored...))
-	p.seen.Omitted = nil
 	listing := outcome.Listing{Records: records[:0], Start: p.Run.Start(), Lasted: p.Run.Now}
 	for _, r := range records {
 		switch {
 		case p.options.Omits != nil && p.options.Omits(r):
-			p.seen.Omitted = append(p.seen.Omitted, r)
+			listing.Omitted = append(listing.Omitted, r)
 		case r.Kind == state.Lag:
 			listing.Lags = append(listing.Lags, r)
 		default:

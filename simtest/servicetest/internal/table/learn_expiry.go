@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/outcome"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/simtest/servicetest/internal/observed"
@@ -27,17 +28,19 @@ const expires = " (it expires)"
 // learnExpiry takes a survey that has all keys, and removes those that no later run lists.
 func (l *learner) learnExpiry(survey *probe) {
 	o := &l.omitted
-	endOfRuns := survey.State.Lasted + longestRun*l.test.App.Recovery
-	o.horizon = max(endOfRuns, survey.State.Lasted+cacheTTL)
+	o.horizon = survey.State.Lasted + max(cacheTTL, longestRun*l.test.App.Recovery)
 	o.outlives = map[string]bool{}
-	isRevoked := revokedSources(survey.Observation)
 	for _, listing := range append(slices.Collect(maps.Values(survey.Between)), survey.Before, survey.State) {
 		for _, r := range listing.Records {
 			if outlives, isKnown := o.outlives[r.Source]; r.TTL > 0 && (outlives || !isKnown) {
-				o.outlives[r.Source] = listing.Lasted+r.TTL > o.horizon || (isRevoked[r.Source] && listing.Lasted+r.TTL > endOfRuns)
+				o.outlives[r.Source] = listing.Lasted+r.TTL > o.horizon
 			}
 		}
 	}
+	o.revoked = revokedSources(survey.Observation)
+	maps.DeleteFunc(o.revoked, func(source string, _ bool) bool {
+		return o.outlives[source] || isFilledOnMiss(source, survey.Observation)
+	})
 	for source, outlives := range o.outlives {
 		remains := slices.ContainsFunc(survey.State.Records, func(r state.Record) bool { return r.Source == source && r.TTL > 0 })
 		switch {
@@ -45,14 +48,16 @@ func (l *learner) learnExpiry(survey *probe) {
 			o.outlives[source] = false
 			o.name("a read or a miss fills them, so they may be caches", source+expires)
 		case !outlives && remains:
-			o.name(shortLived, source+expires)
+			o.name(shortLived, o.nameOf(source)+expires)
 		}
 	}
+	survey.edit(func(listing *outcome.Listing) {
+		listing.Omitted = slices.DeleteFunc(slices.Clone(listing.Records), func(r state.Record) bool { return !o.has(r) })
+	})
 	survey.filter(o.without)
 }
 
-// revokedSources has those in which a step deletes a key before it expires, as a logout does. A
-// short TTL does not make such a key a cache, and ignoring it would hide a failed deletion.
+// revokedSources has those in which a step deletes a key before it expires, as a logout does.
 func revokedSources(survey *observed.Observation) map[string]bool {
 	sources := map[string]bool{}
 	for step, before := range survey.Between {

@@ -66,9 +66,10 @@ func (l *learner) learnRenewals(survey *observed.Observation) {
 // learnDeletions finds the steps that delete a key with a TTL.
 func (l *learner) learnDeletions(survey *observed.Observation) {
 	l.Library.Deletions = map[int]map[string]outcome.Deletion{}
+	isRevoked := func(r state.Record) bool { return l.omitted.revoked[r.Source] }
 	for i := range l.workload.Outline.Steps {
-		after := survey.After(i)
-		deletions := l.Library.Form.Deletions(outcome.Course{Before: survey.Between[i], After: after, End: after})
+		after := survey.After(i).With(isRevoked)
+		deletions := l.Library.Form.Deletions(outcome.Course{Before: survey.Between[i].With(isRevoked), After: after, End: after})
 		maps.DeleteFunc(deletions, func(_ string, d outcome.Deletion) bool { return d.Deleted == 0 })
 		if len(deletions) > 0 {
 			l.Library.Deletions[i] = deletions

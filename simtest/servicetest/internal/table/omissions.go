@@ -21,6 +21,8 @@ type omissions struct {
 	// other key is if its TTL exceeds horizon.
 	outlives map[string]bool
 	horizon  time.Duration
+	// revoked has the sources that are not compared, but whose deletions are.
+	revoked map[string]bool
 	// isPeriodic is nil unless a job stores records without any request.
 	isPeriodic func(state.Record) bool
 	// named has the sources of what a run can still have in the end, by the reason.
@@ -37,6 +39,14 @@ func (o *omissions) has(r state.Record) bool {
 
 func (o *omissions) without(records []state.Record) []state.Record {
 	return slices.DeleteFunc(slices.Clone(records), o.has)
+}
+
+// nameOf returns the name to ignore, which must not hide a deletion that fails.
+func (o *omissions) nameOf(source string) string {
+	if o.revoked[source] {
+		return outcome.KeptOf(source)
+	}
+	return source
 }
 
 func (o *omissions) name(reason, source string) {
@@ -96,14 +106,14 @@ func (r *trial) uncompared() map[string][]string {
 		ofSurplus = "a surplus key that expires may be a spare session or a second voucher"
 	)
 	named := map[string][]string{ofFault: r.files.Uncompared(r.run.Storage)}
-	for _, record := range r.seen.Omitted {
+	for _, record := range r.seen.State.Omitted {
 		// The references wait longer, so a key that they have seen expire is about to do so here.
 		_, isUsual := r.omitted.outlives[record.Source]
 		switch {
 		case r.isOddFile(record):
 			named[ofFault] = append(named[ofFault], record.Source)
 		case record.TTL > 0 && (!isUsual || record.TTL > (player.Patience+1)*r.run.Recovery):
-			named[shortLived] = append(named[shortLived], record.Source)
+			named[shortLived] = append(named[shortLived], r.omitted.nameOf(record.Source))
 		}
 	}
 	for _, v := range r.verdicts {

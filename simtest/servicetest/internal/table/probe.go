@@ -79,10 +79,15 @@ func (p *probe) options(t *Table, run *crashtable.Run) player.Options {
 
 // filter replaces the records of each of its states.
 func (p *probe) filter(kept func([]state.Record) []state.Record) {
-	p.Before.Records = kept(p.Before.Records)
-	p.State.Records = kept(p.State.Records)
+	p.edit(func(listing *outcome.Listing) { listing.Records = kept(listing.Records) })
+}
+
+// edit changes each of its states.
+func (p *probe) edit(change func(*outcome.Listing)) {
+	change(&p.Before)
+	change(&p.State)
 	for steps, listing := range p.Between {
-		listing.Records = kept(listing.Records)
+		change(&listing)
 		p.Between[steps] = listing
 	}
 }
