@@ -107,10 +107,6 @@ func PageOfRecord(run *scenarios.Run, result Result) *Page {
 	return p
 }
 
-// maxBisected is the length in events of the longest run whose page has its point of no return.
-// Finding that takes a dozen replays or more, which for an engine that spins is most of a minute.
-const maxBisected = 50_000
-
 // Write writes the page.
 func (p *Page) Write(out io.Writer) error {
 	j, sentence := p.Run.Journal, p.Sentence
@@ -147,9 +143,6 @@ func (p *Page) Write(out io.Writer) error {
 	if p.Failure != nil {
 		v := p.Failure.Violation
 		core.Failure, core.InvariantID, core.Explanation = p.Failure.Core(), idOf(v.Property), staleWrite(j, v, names)
-		if len(j.Events) > maxBisected {
-			core.Failure.Subject = nil
-		}
 		// A user's own invariant names no document of the engine that a story could follow.
 		if p.Sentence == nil || core.InvariantID != "" {
 			core.Path = func() []int { return leadingTo(j, v, p.Evidence, names, core.Sentences) }

@@ -27,12 +27,21 @@ type decision struct {
 	choice *faults.Choice
 }
 
+// maxBisected is the number of steps in a run at which NoReturn gives up. It takes a dozen replays
+// or more, which lasts minutes for code that spins. A short run's code can spin once a later fault
+// is left out.
+const maxBisected = 50_000
+
 // NoReturn finds the point of no return by replaying prefixes of the run's faults and scheduling
 // decisions. The prefix up to that step violates the invariant, and the prefix before it does not.
-// It returns false if the failure does not replay.
+// It returns false if the failure does not replay, or a run is too long.
 func (f *Failure) NoReturn() (NoReturn, bool) {
 	decisions := decisionsOf(f.Outcome)
+	isTooLong := f.Outcome.Journal.Steps() >= maxBisected
 	violated := func(first int) bool {
+		if isTooLong {
+			return false
+		}
 		plan := search.WithoutFaults(f.Outcome.Plan)
 		plan.Schedule = faults.Listed
 		for _, t := range decisions[:first] {
@@ -42,8 +51,9 @@ func (f *Failure) NoReturn() (NoReturn, bool) {
 				plan.Choices = append(plan.Choices, *t.choice)
 			}
 		}
-		outcome, err := f.Subject.Run(plan, f.Outcome.Seed, world.Hooks{})
-		return err == nil && outcome.Violates(f.Violation.Property)
+		outcome, err := f.Subject.Run(plan, f.Outcome.Seed, world.Hooks{LastStep: maxBisected})
+		isTooLong = err == nil && outcome.Journal != nil && outcome.Journal.Steps() >= maxBisected
+		return err == nil && !isTooLong && outcome.Violates(f.Violation.Property)
 	}
 	// A switch of goroutines has no step.
 	if switches := f.Outcome.Plan.Goroutines; switches != nil && len(switches.Switches) > 0 || !violated(len(decisions)) {
@@ -61,7 +71,7 @@ func (f *Failure) NoReturn() (NoReturn, bool) {
 			low = middle
 		}
 	}
-	return NoReturn{decisions[low].step, decisions[low].fault, len(decisions) - high}, true
+	return NoReturn{decisions[low].step, decisions[low].fault, len(decisions) - high}, !isTooLong
 }
 
 // decisionsOf lists a run's faults and scheduling choices in step order.

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -27,7 +28,7 @@ func (w *World) nextStep() {
 }
 
 func (w *World) stepsLeft() bool {
-	return w.step < w.config.MaxSteps && w.step-w.lastAdvanceStep < w.config.MaxSteps/100
+	return w.step < min(w.config.MaxSteps, cmp.Or(w.Hooks.LastStep, w.config.MaxSteps)) && w.step-w.lastAdvanceStep < w.config.MaxSteps/100
 }
 
 // oneStep resumes one task or moves the clock.

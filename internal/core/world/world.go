@@ -35,6 +35,8 @@ type Config struct {
 // Hooks observe a run, and must not change it. Each may be nil.
 type Hooks struct {
 	BeforeStep func(step int)
+	// LastStep, unless it is zero, cuts the run off there, as the step limit does.
+	LastStep int
 	// Issuing gets the journal index of each command, and the stack of its user goroutine.
 	Issuing func(event int, stack []uintptr)
 	// Calling is Issuing, and also tells the goroutines apart. That is costly.

@@ -94,7 +94,13 @@ func (s forCore) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding
 	if traced, is := s.Subject.(Traced); is && hooks.Issuing != nil {
 		return nil, traced.Trace(plan, seed, hooks.Issuing)
 	}
-	outcome, err := s.Subject.Run(plan, seed)
+	run := s.Subject.Run
+	if load, is := s.Subject.(Load); is {
+		run = func(plan faults.Plan, seed uint64) (*Outcome, error) {
+			return load.runUntil(hooks.LastStep, plan, seed)
+		}
+	}
+	outcome, err := run(plan, seed)
 	if err != nil {
 		return nil, err
 	}

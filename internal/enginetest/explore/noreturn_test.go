@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/properties"
@@ -53,5 +54,18 @@ func TestNoReturnIsTheLastNecessaryFault(t *testing.T) {
 	failure.Violation.Property = "another"
 	if at, known := failure.NoReturn(); known {
 		t.Errorf("a violation that does not repeat: %+v", at)
+	}
+}
+
+func TestAReplayForThePointOfNoReturnIsCutOff(t *testing.T) {
+	subject := toCore(Load{Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Minute}})
+	for _, last := range []int{0, 40} {
+		outcome, err := subject.Run(faults.Plan{}, 1, world.Hooks{LastStep: last})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if steps := outcome.Journal.Steps(); steps < last || (steps <= 41) != (last > 0) {
+			t.Errorf("the run has %d steps with the last step %d", steps, last)
+		}
 	}
 }

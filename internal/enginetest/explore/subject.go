@@ -49,11 +49,15 @@ type Load struct {
 }
 
 // Run implements Subject.
-func (l Load) Run(plan faults.Plan, seed uint64) (*Outcome, error) {
+func (l Load) Run(plan faults.Plan, seed uint64) (*Outcome, error) { return l.runUntil(0, plan, seed) }
+
+// runUntil takes a world.Hooks.LastStep.
+func (l Load) runUntil(lastStep int, plan faults.Plan, seed uint64) (*Outcome, error) {
 	world, err := l.Workload.World(plan, seed, l.Bug)
 	if err != nil {
 		return nil, err
 	}
+	world.StopAt(lastStep)
 	return Judge(l.Workload.Finished(world, plan, seed)), nil
 }
 

@@ -227,13 +227,13 @@ func (s *State) wasReapedEarly(h *Handler) bool {
 // errorsSince returns from when on a fault can explain an error that the process gets now. A
 // handler that lost its lease causes errors for as long as it runs, and just after.
 func (s *State) errorsSince(process int) time.Duration {
-	since := s.Now
+	since, lease := s.Now, s.longestLease()
 	for _, h := range s.Handlers {
-		if h.Process == process && (!h.Ended || h.Returned && h.returnedAt >= s.Now-s.longestLease()) {
+		if h.Process == process && (!h.Ended || h.Returned && h.returnedAt >= s.Now-lease) {
 			since = min(since, h.Started)
 		}
 	}
-	return since - 2*s.longestLease()
+	return since - 2*lease
 }
 
 // lastingDamage has the faults whose damage stays until a process looks, each with the error by
