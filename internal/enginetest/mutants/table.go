@@ -73,7 +73,7 @@ var unlock = faults.Fault{
 
 // All lists the mutants of the engine, then those of the guards.
 var All = slices.Concat(ofEvents, ofLeases, ofOrder, ofOutcomes, mixedGroups(), ofAPI, ofBatches, ofAdvice, ofDailyUse, ofCombinations, ofDiscovery, ofLaterTurns, ofCalls,
-	ofGuarantees, ofLateEvents, ofTimers, ofRetention, ofRetentionFences, ofKeys, ofHealth, ofSuspects, ofGuards, ofGuardDefaults, ofDefaults)
+	ofGuarantees, ofLateEvents, ofTimers, ofRetention, ofRetentionFences, ofKeys, ofHealth, ofSuspects, ofOperators, ofGuards, ofGuardDefaults, ofDefaults)
 
 // restampedEvents has two groups discover the events of long transactions, one after the other.
 var restampedEvents = scenarios.Workload{
