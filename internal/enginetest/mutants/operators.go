@@ -8,14 +8,15 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// operated returns a workload with one replica, and a process that publishes and operates.
+// operated returns a workload with one replica, and a process that publishes, operates, and
+// runs the collector.
 func operated(replica []scenarios.Step, operator ...scenarios.Step) scenarios.Workload {
 	optionsOf := func(group string) scenarios.EngineOptions {
 		return scenarios.EngineOptions{Options: engine.Options{ConsumerGroup: group, EventRetention: 6 * time.Second}}
 	}
 	return scenarios.Workload{CloseAt: 5 * time.Minute, StayFor: 30 * time.Second, Fleet: []scenarios.Process{
 		{Name: "worker", Options: optionsOf("billing"), Subscriptions: []scenarios.Subscription{{Topic: "orders"}}, Steps: replica},
-		{Name: "operator", Options: optionsOf("operators"), Steps: operator},
+		{Name: "operator", Options: optionsOf("operators"), Subscriptions: []scenarios.Subscription{{Topic: "audit"}}, Steps: operator},
 	}}
 }
 
@@ -36,6 +37,7 @@ var ofOperators = []Mutant{
 	{
 		Name: "removal-frees-later-events", What: "once a topic's last group is removed, its new events wait for no next one", Caught: "I1",
 		Workload: operated([]scenarios.Step{{At: time.Second, Do: scenarios.Close}},
+			scenarios.Step{At: 4 * time.Second, Do: scenarios.Pause, Group: "billing", Topic: "orders"},
 			scenarios.Step{At: 5 * time.Second, Do: scenarios.Remove, Group: "billing", Topic: "orders"},
 			publishAt(time.Minute),
 		),
