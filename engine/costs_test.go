@@ -96,11 +96,11 @@ func TestTheCostsOfTheProtocol(t *testing.T) {
 
 // There is one run for each call site that sends a command, in which its request is lost.
 func TestTheCostsOfLostRequests(t *testing.T) {
-	costsOf(t, explore.LostRequests).requireNear(t, totals{commands: 114302, documents: 164691, waited: 55106006, errors: 366})
+	costsOf(t, explore.LostRequests).requireNear(t, totals{commands: 114773, documents: 165225, waited: 55130006, errors: 371})
 }
 
 func TestTheCostsOfLostReplies(t *testing.T) {
-	costsOf(t, explore.LostReplies).requireNear(t, totals{commands: 114228, documents: 164950, waited: 56101806, errors: 366})
+	costsOf(t, explore.LostReplies).requireNear(t, totals{commands: 114736, documents: 165452, waited: 56125806, errors: 371})
 }
 
 func TestTheCostsOfTheScenarios(t *testing.T) {
