@@ -5,11 +5,16 @@ package main
 // Tables of workers on Redis and PostgreSQL.
 
 import (
+	"errors"
+	"net"
+	"net/netip"
 	"os"
 	"testing"
+	"time"
 
 	postgres "github.com/fencepost-sim/fencepost/internal/backend/postgres/install"
 	"github.com/fencepost-sim/fencepost/internal/backend/redis/external"
+	"github.com/fencepost-sim/fencepost/internal/testutil/loopback"
 )
 
 // needServer skips a test whose server is missing, except in CI.
@@ -44,6 +49,43 @@ func TestDataThatEndsWithItsJobIsComparedOnPostgres(t *testing.T) {
 	_, err := postgres.Locate()
 	needServer(t, err)
 	wantTwins(t, "postgres")
+}
+
+func TestAClaimThatAddsToTheDataGetsNoPass(t *testing.T) {
+	t.Parallel()
+	_, err := postgres.Locate()
+	needServer(t, errors.Join(err, external.Installed()))
+	program := buildDrawnWorker(t)
+	for _, draw := range []string{"redis bug=counts-in-claim", "redis bug=none", "postgres bug=counts-in-claim", "postgres bug=none"} {
+		draw = "0 silence=no calls=1 count=log lease=30s poll=5s store=" + draw
+		if problem, _ := judgeDraw(t, program, draw, "--only", "crash-before-handler", "--parallel", "1"); problem != "" {
+			t.Error(problem)
+		}
+	}
+}
+
+func TestAWorkerCannotReachTheDefaultPortOfItsStore(t *testing.T) {
+	t.Parallel()
+	_, err := postgres.Locate()
+	needServer(t, errors.Join(err, external.Installed()))
+	if !loopback.Only(t) {
+		return
+	}
+	for port, flag := range map[string]string{"6379": "--redis-env", "5432": "--postgres-env"} {
+		own, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(netip.MustParseAddrPort("127.0.0.1:"+port)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer own.Close()
+		out := wantTable(t, exitUsage, "bash -c ': > /dev/tcp/127.0.0.1/"+port+"'; sleep 100", flag, "STORE_URL", "--publisher", "true")
+		wantParts(t, out, ":"+port+", which may hold your data, so that was refused", "STORE_URL")
+		if err := own.SetDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := own.Accept(); err == nil {
+			t.Errorf("the worker has reached the server at the port %s", port)
+		}
+	}
 }
 
 func TestATableSaysWhatIsWrongWithItsStores(t *testing.T) {

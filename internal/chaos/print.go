@@ -58,12 +58,7 @@ func (t *TableReport) print(out io.Writer) error {
 	} else {
 		t.printRows(bottom)
 	}
-	for _, note := range t.notes {
-		if !isVerbose {
-			note = clip.To(note, screenColumns-2)
-		}
-		bottom.sentences(note)
-	}
+	bottom.sentences(t.notes...)
 	for _, warning := range t.warnings {
 		bottom.sentences("Warning: " + warning)
 	}

@@ -52,14 +52,24 @@ func (b *Bench) pace() time.Duration {
 	skip := min(limit, queue.MinSkip+max(growth, last.beat/3))
 	// A long skip costs idle workers their leases, such as a leader's. So it comes only while no
 	// handler can be running, and now and then a calm time follows in which they get them back.
-	if now-b.pacedAt > 2*q.MaxSkip && now-b.calmUntil > silence*2/3 {
-		b.calmUntil = now + 2*q.MaxSkip
+	if now-b.pacedAt > 2*q.MaxSkip && now-b.calmUntil > silence/2 && !b.isOver(last) {
+		b.calmDown()
 	}
 	b.pacedAt = now
 	if silence < handling || now < b.calmUntil || skip < 2*q.MaxSkip {
 		return min(skip, q.MaxSkip)
 	}
 	return skip
+}
+
+// calmDown begins a calm time, and returns its length: three periods of the idle workers' most
+// frequent write. One may pass before an election, and another before the new leader is at work.
+func (b *Bench) calmDown() (span time.Duration) {
+	if q := b.Queue(); b.Skips() && q.MaxSkip < queue.MaxSkip {
+		span = 6 * q.MaxSkip
+	}
+	b.calmUntil = b.run.Now() + span
+	return span
 }
 
 // isOver reports whether the last step of each job has come, and nothing since.

@@ -87,8 +87,11 @@ func (b *Bench) awaitRest(trial *rows.Trial) (settled bool, err error) {
 			return false, err
 		}
 		hasResumed := func() bool { return b.log.times().active > last }
-		// A timer that the last skip has made due fires only now, so the wait is never zero.
-		if err := b.linger(max(patience, minQuiet), 2*rig.SettleTime, hasResumed); err != nil {
+		if err := b.linger(patience, 2*rig.SettleTime, hasResumed); err != nil {
+			return false, err
+		}
+		// A timer that the last skip has made due fires only now, or once there is a leader again.
+		if err := b.linger(max(b.calmDown(), minQuiet), 2*rig.SettleTime, hasResumed); err != nil {
 			return false, err
 		}
 		if hasResumed() {

@@ -111,10 +111,11 @@ func (r *Row) HasRun() bool { return len(r.Run.Trace) > 0 && r.Run.Absent == "" 
 // Judge returns the verdict.
 func Judge(e *Evidence) *Verdict {
 	v, excuses := &Verdict{}, e.excuses()
+	lenient := excuses.orPossible()
 	// A queue that loses or doubles its retry spoils the controls. Its table fails anyway, and its
 	// bookkeeping would only bury that finding.
-	if slices.ContainsFunc(e.Results, func(r Result) bool { return !r.IsHidden && spoilsControls(Preview(e, r)) }) {
-		excuses = (*Reference).mayExcuse
+	if slices.ContainsFunc(e.Results, func(r Result) bool { return !r.IsHidden && spoilsControls(e.judge(r, lenient)) }) {
+		excuses = lenient
 	}
 	for _, result := range e.Results {
 		if !result.IsHidden {
@@ -137,10 +138,10 @@ func Judge(e *Evidence) *Verdict {
 	return v
 }
 
-// Preview judges one run before the controls are in. It has only the findings that no control can
-// excuse.
+// Preview judges one run before all controls are in. It has only the findings that no control has
+// excused, or can excuse.
 func Preview(e *Evidence, result Result) Row {
-	return e.judge(result, (*Reference).mayExcuse)
+	return e.judge(result, e.excuses().orPossible())
 }
 
 func spoilsControls(row Row) bool {

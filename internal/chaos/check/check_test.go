@@ -206,3 +206,25 @@ func TestDataThatDiffersWithoutFaultsIsAGap(t *testing.T) {
 		t.Errorf("got the gaps %q, and %q", got, e.last().names())
 	}
 }
+
+func TestAPreviewHasNoFindingThatAControlHasExcused(t *testing.T) {
+	counted := func(n string) string { return job(`, "attempts": ` + n) }
+	e := evidenceOf(t, "", runOf("a claim, a tally, a pay, a end", counted("1"), paid))
+	often := Result{Trial: crash, Run: runOf(recovered, counted("7"), paid)}
+	if got := Preview(e, often).names(); got != "doubled in jobs.attempts" {
+		t.Errorf("without a control: got %q", got)
+	}
+	e.with(crash, runOf("a claim, a tally, a fault, b claim 60s, b pay, b end", counted("2"), paid))
+	if got := Preview(e, often).names(); got != "" {
+		t.Errorf("with a control: got %q", got)
+	}
+}
+
+func TestAJobThatHasEndedBeforeItsWorkNeedsALaterEnd(t *testing.T) {
+	e := evidenceOf(t, "", runOf("a end, a pay", job(""), paid))
+	row := e.with(crash, runOf("a end, a fault", job(""))).last()
+	i := slices.IndexFunc(row.Findings, func(f Finding) bool { return f.Kind == NextAttempt })
+	if i < 0 || row.Findings[i].Fix != durableClaim {
+		t.Errorf("got %+v", row.Findings)
+	}
+}

@@ -15,6 +15,12 @@ import (
 // excuses reports whether a harm is only the queue's record of a further attempt.
 type excuses func(want *Reference, h harm) bool
 
+// orPossible also excuses what a further control could. The two differ in both directions: a count
+// that rises by six is no possible control's, but one that has risen by one excuses it.
+func (shown excuses) orPossible() excuses {
+	return func(want *Reference, h harm) bool { return want.mayExcuse(h) || shown(want, h) }
+}
+
 // entryOf names a harm as the bookkeeping of a queue's description does.
 func (r *Reference) entryOf(h harm) string {
 	switch {

@@ -42,8 +42,11 @@ var fixes = map[string]string{
 // fixOf takes a finding with its row, and returns "" if no fix fits.
 func fixOf(f *Finding, row *Row, harms []harm, q *queue.Description) string {
 	key, subject, run := f.Kind, f.Subject, row.Run
-	if q.IsRelayed && (key == Convergence || key == NextAttempt) {
+	if f.What == noNextAttempt || (q.IsRelayed && key == Convergence) {
 		return durableClaim
+	}
+	if q.IsRelayed && key == NextAttempt {
+		return "claim a job with one statement or script, which checks that the job is free or that its lease has expired"
 	}
 	if subject == "" {
 		return fixes[key]

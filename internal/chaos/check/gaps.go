@@ -126,6 +126,12 @@ func (e *Evidence) gapsOfData() (all []Gap) {
 	}
 	for _, result := range e.Results {
 		add("it is too large, or no two runs have the same events", result.Run.Data.Unlisted...)
+		for _, source := range e.Queue.Tallies {
+			if writesTo(result.Run.Trace.Work(), source) > writesTo(e.Queue.Life, source)*result.Trial.Jobs() && !e.References[1].ignored.Has(source) {
+				all = append(all, Gap{Name: source, Why: fmt.Sprintf("each claim adds to it, so a second attempt has added again. If that is "+
+					"your data, write it with the job's end. If it is a log of attempts, give --queue %q", source)})
+			}
+		}
 	}
 	return all
 }

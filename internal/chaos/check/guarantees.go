@@ -146,6 +146,8 @@ func staleChange(trace history.Trace, q *queue.Description) string {
 	return ""
 }
 
+const noNextAttempt = "no worker has taken the job again"
+
 // checkNextAttempt looks at a crash, an error, or a race without a fault. isMissing says that the
 // data lacks something.
 func checkNextAttempt(row *Row, q *queue.Description, isMissing bool) {
@@ -161,7 +163,7 @@ func checkNextAttempt(row *Row, q *queue.Description, isMissing bool) {
 	case slices.ContainsFunc(trace[fault:].Work(), func(s history.Step) bool { return (!s.IsBy(&trace[fault]) && q.IsTakeover(&s)) || q.IsClaim(s.Name) }):
 		row.check(NextAttempt, "")
 	case isMissing && trace.Work().CountOf(q.Finish) == 0:
-		row.check(NextAttempt, "no worker has taken the job again")
+		row.check(NextAttempt, noNextAttempt)
 	}
 }
 

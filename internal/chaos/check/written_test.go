@@ -22,7 +22,7 @@ const charge = "POST pay.example/charges"
 // writes has the collection, the key and the fields of each command that a trace can name.
 var writes = map[string]string{
 	"publish": "jobs 1 status", "claim": "jobs 1 holder until attempts", "renew": "jobs 1 until", "note": "jobs 1 note",
-	"credit": "jobs 1 cents", "fail": "jobs 1 until error", "end": "jobs 1 status", "end-other": "jobs 2 status",
+	"tally": "jobs 1 attempts", "credit": "jobs 1 cents", "fail": "jobs 1 until error", "end": "jobs 1 status", "end-other": "jobs 2 status",
 	"lock": "locks 1 holder", "unlock": "locks 1", "archive": "archive 1 attempts", "limit": "limits api calls",
 	"restock": "stock widget free", "total": "stats all cents", "tick": "stats all seenAt", "count": "stats all cents",
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/state"
 	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/inert"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
@@ -178,17 +179,20 @@ const maxTimeline = 80
 
 // Timeline has a line for each step from the first job or fault on, without secrets and control
 // characters. It leaves out the background. A command that keeps failing, as the claim of a
-// taken lock does, is shown once.
+// taken lock does, is shown once, and so is a line of output that differs only in its numbers.
 func (t Trace) Timeline() string {
 	t = t[max(0, slices.IndexFunc(t, func(s Step) bool { return s.Process == Publisher || s.Kind == Injection })):]
 	var lines []string
-	type failure struct{ name, result string }
-	shown := map[failure]bool{} // since the last fault
+	shown := map[string]bool{} // since the last fault
 	for _, step := range t {
 		if step.IsBackground {
 			continue
 		}
-		if key := (failure{step.Name, step.Result}); step.Fails {
+		if step.Fails || step.Kind == Output {
+			key := step.Name + ": " + step.Result
+			if step.Kind == Output {
+				key = state.General(key)
+			}
 			if shown[key] {
 				continue
 			}

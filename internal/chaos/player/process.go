@@ -131,12 +131,13 @@ func (r *Run) StartWorkers() error {
 // AwaitWorkers waits until all workers run and are ready.
 func (r *Run) AwaitWorkers() error {
 	var unready *rig.Program
-	began := time.Now()
+	began, skipped := time.Now(), r.Clock.Skipped()
 	_, err := r.Wait(r.ReadyTime(), func() bool {
 		r.noticeForeignPolls()
 		unready = r.UnreadyWorker()
-		if unready != nil && r.options.Hint != nil && time.Since(began) > hintTime && unready.IsGuarded && !r.hasConnectedWorker() {
-			r.options.Hint(fmt.Sprintf("%s has sent no command to %s yet: %s", unready.Name, r.StoreNames(), r.ConnectAdvice()))
+		isBusy := r.Skips() && r.Clock.Skipped() == skipped // it compiles, or loads its code
+		if unready != nil && r.options.Hint != nil && time.Since(began) > hintTime && !isBusy && unready.IsGuarded && !r.hasConnectedWorker() {
+			r.options.Hint(fmt.Sprintf("%s has sent no command to %s yet. It may still be starting; otherwise %s", unready.Name, r.StoreNames(), r.ConnectAdvice()))
 		}
 		return unready == nil
 	})
@@ -150,8 +151,8 @@ func (r *Run) AwaitWorkers() error {
 	return fmt.Errorf("%w: %s is not ready after %v: %s%s", rig.ErrWorker, unready.Name, r.ReadyTime(), cause, unready.Stderr())
 }
 
-// hintTime is the real time after which a worker that has not connected gets a hint. It may still
-// be compiling, so the wait goes on.
+// hintTime is the real time after which a worker that has not connected gets a hint. The wait goes
+// on.
 const hintTime = 5 * time.Second
 
 func (r *Run) hasConnectedWorker() bool {

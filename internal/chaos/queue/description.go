@@ -42,6 +42,9 @@ type Description struct {
 	// with a lock that is kept apart from its job.
 	Collections, Locks []string
 	Jobs               string
+	// Tallies has the sources to which a claim adds for good, and that the user has not placed. No
+	// control can tell a log of attempts from the service's data there.
+	Tallies []string
 
 	// Claims has the writes with which a worker takes a job. It is empty for workers that claim
 	// nothing, such as the relay of an outbox.

@@ -25,6 +25,7 @@ func (d *Description) learnRelayed(work history.Trace) {
 	}
 	transient := slices.DeleteFunc(transientSources(work), d.IsPublished)
 	own := d.Given.or(keyJobs, d.proposeSources(work, transient))
+	d.Tallies = slices.DeleteFunc(slices.Clone(own), func(source string) bool { return slices.Contains(transient, source) || !d.isTally(source, work) })
 	d.Locks = d.Given.or(keyLocks, slices.DeleteFunc(transient, func(source string) bool { return slices.Contains(own, source) }))
 	d.Collections = withOnce(slices.Clone(own), d.Locks...)
 	d.structures = map[string]bool{}
@@ -71,6 +72,22 @@ func (d *Description) learnRelayed(work history.Trace) {
 		d.Starts = d.Given.or(keyHandler, []string{work[i].Name})
 		d.LastEffect = work[i].Name
 	}
+}
+
+// isTally takes a source that is written as a job is taken, and not deleted again. A lock is not
+// one, since its record exists before, and a later step gives it back.
+func (d *Description) isTally(source string, work history.Trace) bool {
+	_, isPlaced := d.Given.Bookkeeping()
+	if isPlaced || d.Given.isNamed(source) || d.published[source] || slices.Contains(d.Idle.Sources, source) {
+		return false
+	}
+	var changes []history.Change
+	for _, step := range work {
+		if i := slices.IndexFunc(step.Changed, func(c history.Change) bool { return c.Source == source }); i >= 0 {
+			changes = append(changes, step.Changed[i])
+		}
+	}
+	return len(changes) == 1 || (len(changes) > 1 && changes[0].Creates)
 }
 
 // transientSources finds those in which a job creates a record, and deletes it again.

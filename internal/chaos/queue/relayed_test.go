@@ -78,3 +78,17 @@ func TestARegisterOfClientsThatNoJobWritesIsTheQueues(t *testing.T) {
 		t.Errorf("want only the register left out, got %q", got)
 	}
 }
+
+func TestWhatAClaimAddsForGoodMayBeTheServicesData(t *testing.T) {
+	for life, want := range map[string]string{
+		"add +Jobs, claim ~Jobs +Held, call, end ~Jobs":                           "Held",
+		"add +Jobs, claim ~Jobs +Held, call, end ~Jobs ~Held":                     "Held",
+		"add +wait, claim -wait +active ~taken, call, end -active":                "taken",
+		"add +Jobs, claim ~Jobs ~Lock, call, end ~Jobs ~Lock":                     "",
+		"add +wait +events, claim -wait +active +events, call, end -active +done": "",
+	} {
+		if got := strings.Join(describeRelayed(t, life).Tallies, " "); got != want {
+			t.Errorf("%s: want %q, got %q", life, want, got)
+		}
+	}
+}

@@ -49,7 +49,7 @@ var dimensions = map[string][]string{
 
 // onlyOnMongoDB has the values that only that store spells, each with what the others have instead.
 var onlyOnMongoDB = map[string]string{
-	"lock=apart": "in-job", "takeover=sweeper": "claim", "count=after-claim": "in-claim", "count=log": "none", "end=archive": "delete",
+	"lock=apart": "in-job", "takeover=sweeper": "claim", "count=after-claim": "in-claim", "end=archive": "delete",
 	"recurring=yes": "no", "timer=other-document": "no", "timer=same-document": "no", "metrics=calls": "no", "metrics=registry": "no",
 }
 
@@ -74,6 +74,7 @@ var bugs = map[string]bug{
 	"checks-first":      {`FAIL  doubled in \S+ledger`, []string{"write=upsert"}},
 	"adds-to-total":     {`FAIL  doubled in \S+stats.cents`, []string{"write=guarded-total", "returns-early=no"}},
 	"counts-first":      {finding: `FAIL  doubled in \S+stock.reserved`},
+	"counts-in-claim":   {finding: `(FAIL  doubled in|SKIP  unchecked) \S+stock`},
 	"commits-unchecked": {`FAIL  doubled in \S+ledger`, []string{"write=transaction"}},
 
 	"ends-first":         {"FAIL  lost in POST", []string{"write=upsert"}},
@@ -156,15 +157,18 @@ func (d draw) describe() description {
 		settings = append(settings, name+"="+d[name])
 	}
 	described := description{Settings: strings.Join(settings, " "), Finding: bugs[d["bug"]].finding}
-	if d.is("count", "log") {
-		described.Flags = []string{"--queue", "shop/attempts"}
-	}
+	log := "shop/attempts"
 	switch d["store"] {
 	case "redis":
 		described.Flags = []string{"--redis-env", "REDIS_URL"}
+		log = "redis:attempts"
 	case "postgres":
 		described.Flags = []string{"--postgres-env", "DATABASE_URL"}
 		described.NeedsSetup = true
+		log = "public.attempts"
+	}
+	if d.is("count", "log") {
+		described.Flags = append(described.Flags, "--queue", log)
 	}
 	return described
 }

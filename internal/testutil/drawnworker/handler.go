@@ -57,7 +57,7 @@ func (w *worker) handle(ctx context.Context, j *job) error {
 			return err
 		}
 	}
-	if w.has("counts-first") {
+	if w.has("counts-first") || (w.has("counts-in-claim") && w.mongo != nil) { // its claim is one command
 		if err := w.reserve(ctx); err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ const schema = `
 create table jobs (id bigserial primary key, number int not null, state text not null default 'open', due timestamptz not null default now(),
 	holder text, attempts int not null default 0, failures int not null default 0, error text, ended_at timestamptz);
 create table ledger (id bigint generated always as identity primary key, job bigint unique, number int, cents int, at timestamptz default now());
+create table attempts (job bigint, holder text, at timestamptz default now());
 create table stats (name text primary key, cents int not null, numbers int[] not null);
 create table stock (name text primary key, reserved int not null);
 insert into stats values ('revenue', 0, '{}');
@@ -76,9 +77,16 @@ func (s *postgresStore) claim(ctx context.Context) (*job, error) {
 			chosen += " and " + free
 		}
 	}
+	statement := "with claimed as (update jobs set holder = $1, due = $2, attempts = attempts + $3 where " + chosen + " returning *)"
+	if s.is("count", "log") {
+		statement += ", logged as (insert into attempts select id, holder from claimed)"
+	}
+	if s.has("counts-in-claim") {
+		statement += ", taken as (update stock set reserved = reserved + 1 from claimed)"
+	}
 	if err == nil {
-		err = s.db.QueryRow(ctx, "update jobs set holder = $1, due = $2, attempts = attempts + $3 where "+chosen+
-			" returning id, number, attempts, failures", arguments...).Scan(&id, &j.Order, &j.Attempts, &j.Failures)
+		err = s.db.QueryRow(ctx, statement+" select id, number, attempts, failures from claimed", arguments...).
+			Scan(&id, &j.Order, &j.Attempts, &j.Failures)
 	}
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, errNoJob

@@ -45,13 +45,15 @@ func (s *redisStore) publish(ctx context.Context, order int) error {
 
 // claimScript takes the first job that is due, or the one that the worker has read before.
 var claimScript = redis.NewScript(`
-local now, expiry, token, counted, chosen, isRacy = unpack(ARGV)
+local now, expiry, token, count, chosen, isRacy, reserves = unpack(ARGV)
 local key = chosen ~= '' and chosen or redis.call('ZRANGE', KEYS[1], 0, now, 'BYSCORE', 'LIMIT', 0, 1)[1]
 local due = key and redis.call('ZSCORE', KEYS[1], key)
 if isRacy == '0' and (not due or tonumber(due) > tonumber(now)) then return nil end
 redis.call('ZADD', KEYS[1], expiry, key)
 redis.call('HSET', key, 'holder', token)
-if counted == '1' then redis.call('HINCRBY', key, 'attempts', 1) end
+if count == 'in-claim' then redis.call('HINCRBY', key, 'attempts', 1) end
+if count == 'log' then redis.call('RPUSH', 'attempts', token) end
+if reserves == '1' then redis.call('HINCRBY', 'stock', 'reserved', 1) end
 local order, attempts, failures = unpack(redis.call('HMGET', key, 'order', 'attempts', 'failures'))
 return {key, order or '0', attempts or '0', failures or '0'}`)
 
@@ -71,7 +73,7 @@ func (s *redisStore) claim(ctx context.Context) (*job, error) {
 		chosen = due[0]
 	}
 	claimed, err := claimScript.Run(ctx, s.client, []string{"due"},
-		after(0), expiry, j.token, s.is("count", "in-claim"), chosen, s.has("racy-claim")).StringSlice()
+		after(0), expiry, j.token, s.draw["count"], chosen, s.has("racy-claim"), s.has("counts-in-claim")).StringSlice()
 	if errors.Is(err, redis.Nil) {
 		return nil, errNoJob
 	}
