@@ -537,7 +537,7 @@ func TestRestoredSubscriptionKeepsItsFields(t *testing.T) {
 func subscription(p *sim.Process) (fields bson.D) {
 	for _, d := range p.World().Model().Documents(sim.Database, "orionjs.pulse.subscriptions") {
 		fields = slices.DeleteFunc(slices.Clone(d), func(field bson.E) bool {
-			return slices.Contains([]string{"_id", "createdAt", "updatedAt", "discoveredAt"}, field.Key) ||
+			return slices.Contains([]string{"_id", "updatedAt", "discoveredAt"}, field.Key) ||
 				strings.Contains(field.Key, "Lock")
 		})
 	}

@@ -86,6 +86,7 @@ type Execution struct {
 	Returned, Died      bool
 	Error               string
 	Cancelled           bool // cancelled because its claim was lost
+	isCancelled         bool // for any reason
 	Effects             int
 	Completed           bool // its outcome is stored
 }
@@ -117,12 +118,16 @@ func (s *State) Apply(event *journal.Event) {
 	case journal.GuardOpened:
 		g.Lease = event.Data.(*journal.Guard).Lease
 	case journal.ExecutionStarted:
+		for _, x := range g.Executions { // a context is cancelled only once, so a later loss of the claim does not show
+			x.Cancelled = x.Cancelled || (x.isCancelled && !x.Over() && g.wasFaulted(s, x.Process, x.Started))
+		}
 		g.start(s, event, event.Data.(*journal.Attempt))
 	case journal.ExecutionEnded:
 		g.end(s, event, event.Data.(*journal.Attempt).Error)
 	case journal.ExecutionCancelled:
 		// Losing the engine's lease does not affect the claim.
 		if x := g.running(event); x != nil {
+			x.isCancelled = true
 			x.Cancelled = s.IsLostClaim(event.Data.(*journal.Attempt).Error) || g.wasFaulted(s, x.Process, x.Started)
 		}
 	case journal.EffectPerformed:

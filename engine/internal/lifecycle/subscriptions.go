@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -18,7 +19,8 @@ func (c *Commands) CreateSubscription(topic string, s Subscription, now bson.Dat
 }
 
 // RestoreSubscription inserts a deleted subscription again, with the progress that a process knows.
-// Its audit starts anew, since the deliveries may have been deleted too.
+// Its audit starts anew, since the deliveries may have been deleted too. It keeps its age, or a new
+// group would take it for one of its own deploy, and get all stored events.
 func (c *Commands) RestoreSubscription(topic string, s Subscription, now bson.DateTime) store.Command {
 	return c.insertSubscription(topic, s, now,
 		cursorFields(false, s.Cursor), cursorFields(true, s.LegacyCursor), movedFields(s.Moved))
@@ -31,7 +33,7 @@ func (c *Commands) insertSubscription(topic string, s Subscription, now bson.Dat
 			is("ordered", s.Policy.Ordered), is("offsetReset", s.Policy.OffsetReset), is("delivery", s.Policy.storedDelivery()),
 		},
 		s.Policy.versionedFields(),
-		bson.D{is("createdAt", now), is("updatedAt", now)},
+		bson.D{is("createdAt", cmp.Or(s.CreatedAt, now)), is("updatedAt", now)},
 		slices.Concat(progress...),
 		skippedField(s.Skipped),
 		s.DueDates.field(),

@@ -132,6 +132,7 @@ func (r *Registry) warnIfReplaced(topic string, stored lifecycle.Subscription) {
 func (r *Registry) activate(topic *Topic, stored lifecycle.Subscription) {
 	topic.ID, topic.Policy, topic.Paused = stored.ID, stored.Policy, stored.Paused
 	topic.Predecessors, topic.DueDates = stored.Predecessors, stored.DueDates
+	topic.CreatedAt = stored.CreatedAt
 	topic.Audited = stored.Audited
 	for _, feed := range []*discovery.Feed{&topic.Stamped, &topic.Legacy} {
 		feed.Config = discovery.Config{
@@ -199,7 +200,7 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	}
 	topic.Audited = lifecycle.Position{}
 	known := lifecycle.Subscription{
-		ID: r.Host.NewID(), Policy: topic.Policy, Cursor: topic.Stamped.Cursor, LegacyCursor: topic.Legacy.Cursor,
+		ID: r.Host.NewID(), CreatedAt: topic.CreatedAt, Policy: topic.Policy, Cursor: topic.Stamped.Cursor, LegacyCursor: topic.Legacy.Cursor,
 		Moved: topic.Stamped.Moved, Skipped: topic.skipped, DueDates: topic.DueDates,
 		Predecessors: topic.Predecessors, PollInterval: r.PollInterval, Replica: topic.Replica,
 	}

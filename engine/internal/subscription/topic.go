@@ -30,6 +30,7 @@ type Topic struct {
 
 	// The group's subscription, as last read.
 	ID           string
+	CreatedAt    bson.DateTime
 	Policy       lifecycle.Policy
 	Paused       bool
 	Predecessors []lifecycle.Predecessor

@@ -159,7 +159,7 @@ func (s *State) subscribed(event *journal.Event, subscription *journal.Subscript
 		}
 	case (stored.latest || subscription.Latest && (stored.removed || s.hasOtherGroup(stored))) && stored.recreated.task == event.Task:
 		// The subscriber saw a new group. The old one may rightly have got older events.
-		stored.sharesStart, stored.latest = stored.sharesStart || !stored.latest, true
+		stored.sharesStart, stored.latest = stored.sharesStart || !stored.latest || subscription.FirstGetsAll, true
 		stored.subscribedStep = max(stored.subscribedStep, stored.recreated.step)
 		stored.owedFrom = stored.subscribedStep
 	}
@@ -191,7 +191,11 @@ func (s *State) joinDeploy(sub *Subscription) {
 		if other.gone || other.recreated.step != 0 || age+s.jump > protocol.DeployWindow-margin {
 			sub.latest = true
 		}
-		sub.sharesStart = sub.sharesStart || other.gone || sub.created-other.created < protocol.DeployWindow+margin+s.jump
+		began := other.created
+		if other.subscribedStep == other.recreated.step { // it has begun anew, and was not restored
+			began = max(began, other.recreated.at)
+		}
+		sub.sharesStart = sub.sharesStart || other.gone || sub.created-began < protocol.DeployWindow+margin+s.jump
 	}
 	for _, other := range s.Subscriptions {
 		if other.Topic != sub.Topic || other.gone || s.jump > 0 || s.Now-other.created >= protocol.DeployWindow-margin {
