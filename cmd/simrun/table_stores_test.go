@@ -64,6 +64,16 @@ func TestAClaimThatAddsToTheDataGetsNoPass(t *testing.T) {
 	}
 }
 
+// The trials run on benches whose clocks are days apart.
+func TestAKeyWithTheDateIsNoDifference(t *testing.T) {
+	t.Parallel()
+	needServer(t, external.Installed())
+	const draw = "3 store=redis bug=none daily=yes write=upsert silence=no lease=30s"
+	if problem, _ := judgeDraw(t, buildDrawnWorker(t), draw, "--only", "sigterm-in", "--parallel", "2"); problem != "" {
+		t.Error(problem)
+	}
+}
+
 func TestAWorkerCannotReachTheDefaultPortOfItsStore(t *testing.T) {
 	t.Parallel()
 	_, err := postgres.Locate()

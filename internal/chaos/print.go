@@ -114,7 +114,7 @@ func (t *TableReport) printSteps(p *page, lines int) {
 	var steps, failing, columns []string
 	results := map[[2]string]string{}
 	for _, row := range t.verdict.Rows {
-		if row.Trial.Column == "" {
+		if row.Trial.Column == "" || row.Run.Absent != "" {
 			continue
 		}
 		cell, result := [2]string{row.Trial.Step, row.Trial.Column}, strings.ReplaceAll(resultOf(&row), "not checked", "SKIP")

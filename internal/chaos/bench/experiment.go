@@ -372,9 +372,14 @@ func (s *stage) refusesPoll(p *player.Process, step *history.Step) bool {
 	return true
 }
 
-// awaitRefusedPolls waits until each kind of poll has failed, or no further one comes.
+// awaitRefusedPolls waits until each kind of poll has failed, or no further one comes. A worker
+// that sits in one long blocking read gets its error when the job wakes it.
 func (b *Bench) awaitRefusedPolls(s *stage) error {
-	defer s.over.set()
+	defer func() {
+		if !s.queue.IsRelayed || s.holds(func() bool { return len(s.refused) > 0 }) {
+			s.over.set()
+		}
+	}()
 	polls := s.queue.Polls()
 	_, err := b.run.Wait(max(queue.PollingTime, b.sweepTime()), func() bool {
 		s.mu.Lock()

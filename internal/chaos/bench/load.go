@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 	"github.com/fencepost-sim/fencepost/internal/chaos/player"
+	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 )
@@ -52,7 +53,9 @@ func (b *Bench) load(trial *rows.Trial) (settled bool, err error) {
 		idle.Inject(faults.Partition, faults.Before, "the job is published")
 	}
 	b.log.noteStep(r.Now())
-	if trial.Outage {
+	if trial.IsNextDay {
+		err = b.whileWorkersAreDown(b.publishNextDay)
+	} else if trial.Outage {
 		err = b.whileWorkersAreDown(b.publish)
 	} else {
 		err = b.publish()
@@ -75,6 +78,15 @@ func (b *Bench) load(trial *rows.Trial) (settled bool, err error) {
 		_, err = b.awaitQuiet(trial, r.Lease()/4, 2*r.Lease())
 	}
 	return settled, err
+}
+
+func (b *Bench) publishNextDay() error {
+	if b.maxSkip() == queue.MaxSkip {
+		if err := b.idle(day); err != nil {
+			return err
+		}
+	}
+	return b.publish()
 }
 
 func (b *Bench) publish() error {

@@ -122,27 +122,37 @@ func (b *Bench) restartIdleWorkers() error {
 	return b.run.AwaitWorkers()
 }
 
-// learnIdle is the control without a job. If time is cheap, it lasts until a daily job has run.
+// day is long enough for a daily job to run, and for a date to change.
+const day = 26 * time.Hour
+
+// learnIdle is the control without a job. If time is cheap, it lasts a day.
 func (b *Bench) learnIdle(startup history.Trace) error {
-	const maxSkips, maxChanges = 100, 2000
+	const maxSkips = 100
 	span := maxSkips * b.maxSkip()
 	if b.maxSkip() == queue.MaxSkip {
-		span = 26 * time.Hour
+		span = day
 	}
-	if b.Skips() {
-		b.isIdling = true
-		err := b.linger(span, 20*time.Second, func() bool { return b.log.times().background > maxChanges })
-		b.isIdling = false
-		b.log.noteStep(b.run.Now())
-		if err != nil {
-			return err
-		}
-		if err := b.run.Pause(minQuiet); err != nil { // what the last skip has made due
-			return err
-		}
+	if err := b.idle(span); err != nil {
+		return err
 	}
 	trace, _ := b.log.take()
 	b.profile.SetQueue(b.Queue().WithIdle(slices.Concat(startup, trace)))
 	b.forgetTraffic()
 	return nil
+}
+
+// idle skips a span in which no job runs. In real time it does nothing.
+func (b *Bench) idle(span time.Duration) error {
+	const maxChanges = 2000
+	if !b.Skips() {
+		return nil
+	}
+	b.isIdling = true
+	err := b.linger(span, 20*time.Second, func() bool { return b.log.times().background > maxChanges })
+	b.isIdling = false
+	b.log.noteStep(b.run.Now())
+	if err != nil {
+		return err
+	}
+	return b.run.Pause(minQuiet) // what the last skip has made due
 }

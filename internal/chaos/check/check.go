@@ -170,6 +170,9 @@ func (e *Evidence) judge(result Result, isExcused excuses) Row {
 	}
 	row.addHarms(harms)
 	e.checkGuarantees(&row, harms, isRefused)
+	if q.IsRelayed && row.has(Convergence, "") { // the fields of a library's job only say that again
+		row.Findings = slices.DeleteFunc(row.Findings, func(f Finding) bool { return IsWithin(f.Subject, q.Jobs) && f.Subject != "" })
+	}
 	for _, c := range result.Observed.Checks {
 		if f, ok := FindingOf(c); ok && !(isRefused && slices.Contains(needSuccess, f.Kind)) {
 			row.Findings = append(row.Findings, f)

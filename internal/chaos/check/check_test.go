@@ -1,7 +1,9 @@
 package check
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -226,5 +228,23 @@ func TestAJobThatHasEndedBeforeItsWorkNeedsALaterEnd(t *testing.T) {
 	i := slices.IndexFunc(row.Findings, func(f Finding) bool { return f.Kind == NextAttempt })
 	if i < 0 || row.Findings[i].Fix != durableClaim {
 		t.Errorf("got %+v", row.Findings)
+	}
+}
+
+func TestWhichJobsOfABatchShareAWorkerIsNoDifference(t *testing.T) {
+	signed := func(trace string, workers ...string) *history.Run {
+		var left []string
+		for i, worker := range workers {
+			left = append(left, fmt.Sprintf(`jobs {"_id": %d, "status": "done", "holder": "%s"}`, i+1, strings.Repeat(worker, 8)))
+		}
+		return runOf(trace, append(left, paid)...)
+	}
+	e := evidenceOf(t, "", signed(plainly, "a1f"))
+	e.Queue, _ = e.Queue.WithLife([]*history.Run{signed(plainly, "a1f"), signed(plainly, "b2e")}, nil) // it has no corrections
+	const twice = plainly + ", " + plainly
+	e.References[2] = NewReference([]*history.Run{signed(twice, "a1f", "b2e"), signed(twice, "c3d", "d4c"), signed(twice, "e5b", "f6a")}, nil, e.Queue)
+	batch := rows.Trial{Name: "a batch", Events: 2}
+	if got := e.with(batch, signed(recovered+", "+plainly, "a7a", "a7a")).last().names(); got != "" {
+		t.Errorf("got %q", got)
 	}
 }

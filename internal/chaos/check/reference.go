@@ -40,12 +40,13 @@ type Reference struct {
 	// claimed has what varies and only the queue writes, such as the name of the worker.
 	claimed []string
 	// due has the fields that have a date in the future.
-	due map[string]bool
+	due     map[string]bool
+	isBatch bool
 }
 
 // NewReference takes several runs. Real runs vary their IDs and times by themselves.
 func NewReference(runs []*history.Run, ignored *outcome.Ignored, q *queue.Description) *Reference {
-	r := &Reference{q: q, runs: runs, ignored: ignored, due: map[string]bool{}}
+	r := &Reference{q: q, runs: runs, ignored: ignored, due: map[string]bool{}, isBatch: !q.IsOneJob(runs[0].Trace)}
 	var samples []outcome.Sample
 	for _, run := range runs {
 		listing := r.listingOf(run.Data)
@@ -100,6 +101,9 @@ func (r *Reference) listingOf(data history.Data) outcome.Listing {
 		}
 		fields := map[string]json.RawMessage{}
 		for name, value := range stored.Fields {
+			if r.isBatch && r.q.Marks[stored.Source+"."+name] && value != `""` {
+				value = `"a mark of its worker"`
+			}
 			if !r.q.Idle.Writes(&stored, name) {
 				fields[name] = json.RawMessage(value)
 			}

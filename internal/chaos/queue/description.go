@@ -69,6 +69,9 @@ type Description struct {
 	// Claimed has the fields that the claim writes, Final those of Finish, and Results those of
 	// every step but the claim. Each field follows its collection.
 	Claimed, Final, Results map[string]bool
+	// Marks has the fields of the queue to which workers write another value in each run, apart
+	// from dates. That may be the worker's name, which some jobs of a batch then share by chance.
+	Marks map[string]bool
 
 	// Given has the user's word.
 	Given Corrections
@@ -77,6 +80,8 @@ type Description struct {
 	polls     map[string]bool // the commands that are repeated without effect
 	polled    []string        // the collections of those
 	published map[string]bool // the collections that the publisher writes
+	// publications counts the records that it creates for one job.
+	publications int
 	// The following are set if IsRelayed is. structures has the sources of the queue that hold no
 	// data of the service, and linked the other sources that the queue's steps write. elements has
 	// the sources whose records are elements.

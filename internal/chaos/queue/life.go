@@ -19,6 +19,7 @@ func (d Description) WithLife(runs []*history.Run, isOfProtocol func(collection 
 	})
 	d.HasLife = true
 	d.published = map[string]bool{}
+	d.publications = publicationsOf(trace)
 	for _, step := range trace {
 		if step.Process == history.Publisher && step.Changes {
 			for _, source := range step.Sources() {
@@ -45,6 +46,7 @@ func (d Description) WithLife(runs []*history.Run, isOfProtocol func(collection 
 	}
 	d.Attempts = counter.Started
 	d.learnFields()
+	d.learnMarks(runs)
 	d.Takes = 0
 	for _, run := range runs {
 		d.Watches = d.Watches || run.Watches
@@ -53,6 +55,28 @@ func (d Description) WithLife(runs []*history.Run, isOfProtocol func(collection 
 		}
 	}
 	return &d, d.Given.check(trace)
+}
+
+// publicationsOf counts the records that the publisher has created.
+func publicationsOf(trace history.Trace) (count int) {
+	for _, step := range trace {
+		for _, c := range step.Changed {
+			if step.Process == history.Publisher && c.Creates {
+				count++
+			}
+		}
+	}
+	return count
+}
+
+// IsOneJob reports whether a run without faults has no more records published, and no more effects,
+// than one of a single job.
+func (d *Description) IsOneJob(trace history.Trace) bool {
+	work := trace.Work()
+	isRepeated := func(step history.Step) bool {
+		return d.IsEffect(&step) && work.CountOf(step.Name) > d.Life.CountOf(step.Name)
+	}
+	return publicationsOf(trace) <= d.publications && !slices.ContainsFunc(d.Life, isRepeated)
 }
 
 // learnProtocol adds to the built-in description the collections, the polls and the handler.
@@ -191,6 +215,26 @@ func (d *Description) learnFields() {
 				d.Final[name] = d.Final[name] || step.Name == d.Finish
 			}
 		}
+	}
+}
+
+func (d *Description) learnMarks(runs []*history.Run) {
+	d.Marks = map[string]bool{}
+	valuesOf := func(run *history.Run) map[string][]string {
+		values := map[string][]string{}
+		for _, record := range run.Data.Records {
+			for field, value := range record.Fields {
+				name := record.Source + "." + field
+				if _, isDate := record.Dates[field]; d.Has(record.Source) && (d.Claimed[name] || d.Results[name]) && !isDate {
+					values[name] = append(values[name], value)
+				}
+			}
+		}
+		return values
+	}
+	last := valuesOf(runs[len(runs)-1]) // it has new processes
+	for name, values := range valuesOf(runs[0]) {
+		d.Marks[name] = !slices.ContainsFunc(values, func(value string) bool { return slices.Contains(last[name], value) })
 	}
 }
 

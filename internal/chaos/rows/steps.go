@@ -31,6 +31,9 @@ var Columns = []string{CrashColumn, FreezeColumn, SigtermColumn, ErrorColumn, Lo
 // has not handled, and they may share an idempotency key.
 const Batch = 3
 
+// OneJob says why that column is empty.
+const OneJob = "the publisher ignores FENCEPOST_EVENTS"
+
 func nameOf(kind faults.Kind, position faults.Position, point, scene string) string {
 	return fmt.Sprintf("%s %s %s, with %s", kind, position, point, scene)
 }

@@ -34,6 +34,8 @@ type Trial struct {
 	// Outage has the workers down while the events are published. Skews sets the publisher's clock
 	// back. Expires lets the queue's history expire afterwards, and restarts the workers.
 	Outage, Skews, Expires bool
+	// IsNextDay is an outage that lasts a day, if that time can be skipped.
+	IsNextDay bool
 	// IsAlone needs only one worker of each command, so that no race can spoil a reference.
 	IsAlone bool
 	// EndsAtRetry ends the trial once a job has been attempted twice.

@@ -88,8 +88,8 @@ func (s *Study) firstSamples() ([]*history.Run, error) {
 	return []*history.Run{first, second}, nil
 }
 
-// completeSamples adds runs of one job until they make a reference. The last has new processes, so
-// that a process ID in the data does not look like a constant.
+// completeSamples adds runs of one job until they make a reference. The last has new processes and
+// another date, so that neither a process ID nor a day in the data looks like a constant.
 func (s *Study) completeSamples(runs []*history.Run) (*check.Reference, []*history.Run, error) {
 	for len(runs) < samples {
 		run, err := s.sample(1, len(runs) == samples-1 && !s.pool.isSingleUse.Load())
@@ -113,7 +113,7 @@ func (s *Study) learnLife(runs ...*history.Run) error {
 // sample runs a load without faults. A stall may cost it a lease, and it is then no reference.
 func (s *Study) sample(events int, restarts bool) (*history.Run, error) {
 	mayRetry := events > 1 || s.Known.Accepting((&check.Gap{Name: check.OfReference}).Line(), "") != ""
-	trial := rows.Trial{Name: "a reference", Events: events, Outage: restarts, IsAlone: events == 1, EndsAtRetry: !mayRetry}
+	trial := rows.Trial{Name: "a reference", Events: events, IsNextDay: restarts, IsAlone: events == 1, EndsAtRetry: !mayRetry}
 	for try := 1; ; try++ {
 		round, err := s.pool.try(trial)
 		if err != nil {
@@ -125,19 +125,27 @@ func (s *Study) sample(events int, restarts bool) (*history.Run, error) {
 	}
 }
 
-// learnLoad adds the reference of several jobs to the evidence.
+// learnLoad adds the reference of several jobs to the evidence. That is nil if the publisher of a
+// batch adds only one.
 func (s *Study) learnLoad(events int) (*check.Reference, error) {
 	runs := make([]*history.Run, samples)
+	sample := func(i int) (err error) {
+		runs[i], err = s.sample(events, i == samples-1 && !s.pool.isSingleUse.Load())
+		if err == nil && !runs[i].Settled && runs[i].Trace.FirstRefusal() < 0 {
+			err = fmt.Errorf("%w: with %d jobs and %s", rig.ErrInconclusive, events, check.WhyFailed(runs[i], s.queue()))
+		}
+		return err
+	}
+	if err := sample(0); err != nil {
+		return nil, err
+	}
+	if q := s.queue(); events == rows.Batch && !q.IsProtocol() && q.IsOneJob(runs[0].Trace) {
+		s.hasOneJob.Store(true)
+		return nil, nil
+	}
 	var group errgroup.Group
-	group.SetLimit(cap(s.pool.running))
-	for i := range runs {
-		group.Go(func() (err error) {
-			runs[i], err = s.sample(events, i == samples-1 && cap(s.pool.running) == 1)
-			if err == nil && !runs[i].Settled && runs[i].Trace.FirstRefusal() < 0 {
-				err = fmt.Errorf("%w: with %d jobs and %s", rig.ErrInconclusive, events, check.WhyFailed(runs[i], s.queue()))
-			}
-			return err
-		})
+	for i := 1; i < samples; i++ {
+		group.Go(func() error { return sample(i) })
 	}
 	if err := group.Wait(); err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -53,6 +54,8 @@ type Study struct {
 	options Options
 	pool    *pool
 	horizon time.Duration
+	// hasOneJob says that the publisher adds one job, however many it is asked for.
+	hasOneJob atomic.Bool
 
 	mu      sync.Mutex // guards the evidence
 	learned map[int]func() (*check.Reference, error)
@@ -237,6 +240,11 @@ func (s *Study) try(trial rows.Trial) (*history.Run, error) {
 	if want != nil {
 		trial.IsComplete = want.IsComplete
 	}
+	if trial.Column == rows.BatchColumn && s.hasOneJob.Load() {
+		result.Run.Absent = rows.OneJob
+		s.add(result, nil, true)
+		return result.Run, nil
+	}
 	trial.Patience = cmp.Or(trial.Patience, s.options.Patience)
 	for try := 1; ; try++ {
 		round, err := s.pool.try(trial)
@@ -302,6 +310,9 @@ func (s *Study) Scope() (sentences []string) {
 	service := s.options.Service
 	if s.Queue.IsRelayed {
 		sentences = append(sentences, fmt.Sprintf("A job counts as lost after %s without progress", check.InWords(s.horizon)))
+	}
+	if s.hasOneJob.Load() {
+		sentences = append(sentences, "No run had several jobs, since "+rows.OneJob)
 	}
 	list("Left out as the queue's", s.Queue.LeftOut())
 	list("Left out as far as idle workers write it too", s.Queue.Idle.Sources)

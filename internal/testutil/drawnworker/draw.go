@@ -27,6 +27,7 @@ var dimensions = map[string][]string{
 	"limit":    {"no", "yes"},
 	"error":    {"backoff", "backoff", "lease"},
 	"end":      {"mark", "mark", "delete", "archive"},
+	"signs":    {"no", "no", "yes"}, // an ended job keeps the name of its worker
 	"renewal":  {"no", "no", "yes"},
 	"lease":    {"30s", "5m", "20m"},
 	"poll":     {"1s", "5s"},
@@ -41,6 +42,7 @@ var dimensions = map[string][]string{
 	// The handler.
 	"returns-early": {"no", "yes"},
 	"silence":       {"no", "no", "no", "before", "after"},
+	"daily":         {"no", "no", "yes"}, // on Redis, its keys have the date
 	"calls":         {"1", "1", "2", "3"},
 	"needs-id":      {"no", "yes"},
 	"compensates":   {"no", "no", "yes"},

@@ -200,7 +200,11 @@ func (w *mongoStore) release(ctx context.Context, j *job, fields bson.M) error {
 
 func (w *mongoStore) end(ctx context.Context, j *job) error {
 	if w.is("end", "mark") {
-		return w.release(ctx, j, bson.M{"state": "done", "endedAt": time.Now()})
+		ended := bson.M{"state": "done", "endedAt": time.Now()}
+		if w.is("signs", "yes") {
+			ended["worker"] = signature
+		}
+		return w.release(ctx, j, ended)
 	}
 	if w.is("end", "archive") {
 		if _, err := w.db.Collection("archive").UpdateByID(ctx, j.ID, bson.M{"$setOnInsert": j}, upsert); err != nil {

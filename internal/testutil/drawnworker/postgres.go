@@ -16,7 +16,7 @@ import (
 
 const schema = `
 create table jobs (id bigserial primary key, number int not null, state text not null default 'open', due timestamptz not null default now(),
-	holder text, attempts int not null default 0, failures int not null default 0, error text, ended_at timestamptz);
+	holder text, attempts int not null default 0, failures int not null default 0, error text, ended_at timestamptz, worker text);
 create table ledger (id bigint generated always as identity primary key, job bigint unique, number int, cents int, at timestamptz default now());
 create table attempts (job bigint, holder text, at timestamptz default now());
 create table stats (name text primary key, cents int not null, numbers int[] not null);
@@ -122,8 +122,12 @@ func (s *postgresStore) giveUp(ctx context.Context, j *job) error {
 }
 
 func (s *postgresStore) end(ctx context.Context, j *job) error {
+	const mark = "update jobs set holder = null, state = 'done', due = now(), ended_at = now()"
+	if s.is("end", "mark") && s.is("signs", "yes") {
+		return s.change(ctx, j, mark+", worker = $4", signature)
+	}
 	if s.is("end", "mark") {
-		return s.change(ctx, j, "update jobs set holder = null, state = 'done', due = now(), ended_at = now()")
+		return s.change(ctx, j, mark)
 	}
 	return s.change(ctx, j, "delete from jobs")
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"log"
 	"os/signal"
@@ -18,6 +19,9 @@ const (
 	backoff     = 10 * time.Second
 	maxAttempts = 4
 )
+
+// signature is the name of this process.
+var signature = rand.Text()
 
 var errNoJob = errors.New("no job is due")
 

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -87,12 +88,14 @@ func (s *redisStore) claim(ctx context.Context) (*job, error) {
 	return j, nil
 }
 
-// change runs a script on a job that the worker holds. Its own arguments begin with ARGV[3].
+// change runs a script on a job that the worker holds. Its own arguments begin with ARGV[3], and
+// the worker's signature follows them.
 func (s *redisStore) change(ctx context.Context, j *job, script string, arguments ...any) error {
 	const fence = `local key = KEYS[1]
 if redis.call('HGET', key, 'state') ~= 'open' or (redis.call('HGET', key, 'holder') ~= ARGV[1] and ARGV[2] == '0') then return 0 end
 `
-	isHeld, err := s.client.Eval(ctx, fence+script+" return 1", []string{j.ID.(string)}, append([]any{j.token, s.has("unfenced-end")}, arguments...)...).Bool()
+	arguments = slices.Concat([]any{j.token, s.has("unfenced-end")}, arguments, []any{signature})
+	isHeld, err := s.client.Eval(ctx, fence+script+" return 1", []string{j.ID.(string)}, arguments...).Bool()
 	if err == nil && !isHeld {
 		return errLostJob
 	}
@@ -121,6 +124,9 @@ func (s *redisStore) giveUp(ctx context.Context, j *job) error {
 }
 
 func (s *redisStore) endScript() string {
+	if s.is("end", "mark") && s.is("signs", "yes") {
+		return markScript + ` redis.call('HSET', key, 'worker', ARGV[#ARGV])`
+	}
 	if s.is("end", "mark") {
 		return markScript
 	}
@@ -144,16 +150,18 @@ func (s *redisStore) reserve(ctx context.Context) error {
 }
 
 func (s *redisStore) write(ctx context.Context, j *job) error {
-	const guarded = `if redis.call('SADD', 'counted', ARGV[1]) == 1 then redis.call('HINCRBY', 'stats', 'cents', ARGV[2]) end return 1`
+	const guarded = `if redis.call('SADD', 'counted', ARGV[1]) == 1 then redis.call('HINCRBY', KEYS[1], 'cents', ARGV[2]) end return 1`
 	switch {
 	case s.has("inserts", "checks-first"):
 		return s.client.RPush(ctx, "shop:ledger", j.Order).Err()
 	case s.has("adds-to-total"):
 		return s.client.HIncrBy(ctx, "stats", "cents", cents).Err()
+	case s.is("write", "upsert") && s.is("daily", "yes"):
+		return s.client.Eval(ctx, guarded, []string{"sales:" + time.Now().Format("060102")}, j.Order, cents).Err()
 	case s.is("write", "upsert"):
 		return s.client.SAdd(ctx, "counted", j.Order).Err()
 	case s.is("write", "guarded-total"):
-		return s.client.Eval(ctx, guarded, nil, j.Order, cents).Err()
+		return s.client.Eval(ctx, guarded, []string{"stats"}, j.Order, cents).Err()
 	}
 	return nil
 }
