@@ -56,7 +56,9 @@ func TestAClaimThatAddsToTheDataGetsNoPass(t *testing.T) {
 	_, err := postgres.Locate()
 	needServer(t, errors.Join(err, external.Installed()))
 	program := buildDrawnWorker(t)
-	for _, draw := range []string{"redis bug=counts-in-claim", "redis bug=none", "postgres bug=counts-in-claim", "postgres bug=none"} {
+	for _, draw := range []string{
+		"redis bug=counts-in-claim stock=counted-up", "redis bug=none", "postgres bug=counts-in-claim stock=published", "postgres bug=none",
+	} {
 		draw = "0 silence=no calls=1 count=log lease=30s poll=5s store=" + draw
 		if problem, _ := judgeDraw(t, program, draw, "--only", "crash-before-handler", "--parallel", "1"); problem != "" {
 			t.Error(problem)

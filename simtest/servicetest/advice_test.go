@@ -118,6 +118,56 @@ func TestListedCacheHidesNoStaleRead(t *testing.T) {
 	}
 }
 
+func TestACacheIsNotAdvisedToBeIgnored(t *testing.T) {
+	reasons := wantStatus(t, failedCalls, pricing(false, true), simtest.PassedInPart)
+	if mustContain(t, reasons, `Service.Caches, as in "cached"`); strings.Contains(reasons, "ignore") {
+		t.Errorf("the reasons are %s", reasons)
+	}
+}
+
+func TestAFailedLogoutIsBlamedBesideAnotherSession(t *testing.T) {
+	open := changed(flowing{
+		serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
+			if path == "/login" {
+				token := rand.Text()
+				return token, db.Set(ctx, "session:"+token, "ada", 30*time.Minute).Err()
+			}
+			db.Del(ctx, "session:"+path[len("/logout/"):])
+			return "", nil
+		},
+		flow: func(ask asker) error {
+			token, err := ask("POST", "/login")
+			if err == nil {
+				_, err = ask("POST", "/logout/"+token)
+			}
+			return err
+		},
+	}.open, func(s *servicetest.Service) {
+		s.Setup = flowOf(func(ask asker) error { _, err := ask("POST", "/login"); return err })
+	})
+	wantFindings(t, only(faults.LoseCall), open, "POST /logout/* leaves extra redis:session:*")
+}
+
+func TestANumberThatOnlyARetryIsToldIsNamed(t *testing.T) {
+	paying := func(toRepeat string) opener {
+		return flowing{
+			serve: func(ctx context.Context, db *redis.Client, _ string) (string, error) {
+				if isFirst, err := db.SetNX(ctx, "paid", 55, 0).Result(); !isFirst {
+					return toRepeat, err
+				}
+				return `{"amount": 55}`, nil
+			},
+			flow: func(ask asker) error { _, err := ask("POST", "/pay"); return err },
+		}.open
+	}
+	const name = "POST /pay.body.amount.again"
+	options := only(faults.LoseReply)
+	wantPass(t, options, paying(`{"amount": 0}`), name)
+	wantPass(t, options, ignoring(paying(`{"amount": 0}`), name), "")
+	wantPass(t, options, paying(`{"amount": 0, "note": "paid before"}`), "")
+	wantPass(t, options, paying(`{"amount": 55}`), "")
+}
+
 func TestFindingSaysThatTheKeyOfACallChanges(t *testing.T) {
 	mailing := func(key func() string) opener {
 		return postingWith("Idempotency-Key", func() redisHandler {
@@ -143,6 +193,8 @@ func TestFindingSaysThatTheKeyOfACallChanges(t *testing.T) {
 	wantPass(t, failedCalls, mailing(func() string { return "welcome-ada" }), "")
 	story := findingsOf(t, failedCalls, mailing(rand.Text))[0].Story()
 	mustContain(t, story, changes, "usual fix an idempotency key that stays the same across attempts")
+	alone := changed(mailing(rand.Text), func(s *servicetest.Service) { s.Rivals = map[string]func(*http.Request){"POST /orders": nil} })
+	mustContain(t, findingsOf(t, only(faults.Stall), alone)[0].Story(), "usual fix an idempotency key that stays the same")
 	if story := findingsOf(t, failedCalls, mailing(func() string { return "" }))[0].Story(); strings.Contains(story, changes) {
 		t.Errorf("a call without a key is told so:\n%s", story)
 	}

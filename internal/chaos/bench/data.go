@@ -10,6 +10,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -203,8 +204,13 @@ func (d *records) touch(before map[history.RecordID]*history.Record) {
 }
 
 func updateOf(was, is history.Record) history.Change {
-	c := history.Change{RecordID: is.RecordID, Fields: differingFields(was, is), IsElement: is.IsElement}
+	c := history.Change{RecordID: is.RecordID, Fields: differingFields(was, is), IsElement: is.IsElement, Moves: map[string]int{}}
 	for _, field := range c.Fields {
+		from, fromErr := strconv.ParseFloat(was.Fields[field], 64)
+		to, toErr := strconv.ParseFloat(is.Fields[field], 64)
+		if fromErr == nil && toErr == nil {
+			c.Moves[field] = cmp.Compare(to, from)
+		}
 		if statusWord.MatchString(was.Fields[field]) && statusWord.MatchString(is.Fields[field]) && !state.SecretName.MatchString(field) {
 			c.Transitions = append(c.Transitions, state.General(field)+"="+strings.Trim(is.Fields[field], `"`))
 		}

@@ -248,3 +248,13 @@ func TestWhichJobsOfABatchShareAWorkerIsNoDifference(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestASubtractionIsLostIfItsNumberIsHigher(t *testing.T) {
+	stock := func(free string) string { return `stock {"_id": "widget", "free": ` + free + `}` }
+	for free, want := range map[string]string{"5": "lost in stock.free", "3": "doubled in stock.free"} {
+		e := evidenceOf(t, "", runOf("a claim, a take, a end", job(""), stock("4")))
+		if got := e.with(crash, runOf("a claim, a take, a fault, b claim 60s, b end", job(""), stock(free))).last().names(); got != want {
+			t.Errorf("with %s left: want %q, got %q", free, want, got)
+		}
+	}
+}

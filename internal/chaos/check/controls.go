@@ -55,6 +55,8 @@ func (r *Reference) mayExcuse(h harm) bool {
 	switch {
 	case r.isOfLock(h):
 		proposal = true
+	case h.subject != h.source && slices.Contains(q.Tallies, h.source):
+		proposal = h.risesByOne
 	case h.subject == h.source && q.MayVary(h.source): // a log that the queue writes at each end
 		proposal = !h.isMissing()
 	case h.subject == h.source: // a log of attempts, or a retry that is a new job

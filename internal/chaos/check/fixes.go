@@ -17,8 +17,8 @@ import (
 
 const fencedEnd = "a fenced end: let each claim store a new token, and put that token into the filter of every later write to the job"
 
-const durableClaim = "let one atomic claim keep the job in the store, under a lease, until its handler has succeeded, and allow " +
-	"several attempts. A library may have an option for that, such as a late acknowledgement"
+const durableClaim = "let one atomic claim keep the job in the store, under a lease, until its handler has succeeded, and let " +
+	"another attempt take it once that has expired. A library may have an option for that, such as a late acknowledgement"
 
 const stableKey = "an idempotency key that stays the same across attempts, such as the job's ID with the call's name"
 
@@ -67,6 +67,10 @@ func fixOf(f *Finding, row *Row, harms []harm, q *queue.Description) string {
 		return fixOf(&Finding{Kind: Convergence}, row, harms, q)
 	case key == Doubled && run.Trace.FirstFault() < 0 && !q.IsProtocol():
 		return fixOf(&Finding{Kind: NextAttempt}, row, harms, q) + ". If only one process ever runs, give --workers 1"
+	case !isCall && fault == faults.Freeze && !h.isMissing() && endsWith(q, h.source):
+		return fencedEnd + ". Roll back if that filter finds no job"
+	case !isCall && slices.Contains(q.Tallies, h.source):
+		return "write it with the job's end, and not with its claim, which each attempt repeats"
 	case !isCall && !isUsual:
 		return fmt.Sprintf("only a fault leads to this write. If it only notes the error, give --ignore %s", subject)
 	case !isCall && h.risesByOne:
@@ -74,7 +78,7 @@ func fixOf(f *Finding, row *Row, harms []harm, q *queue.Description) string {
 			"use one transaction for this write and the job's end")
 	case !isCall && h.how == outcome.IsSet:
 		return fmt.Sprintf("let the attempt that succeeds clear it. If it only notes an attempt, give --ignore %s", subject)
-	case !isCall && h.how == outcome.Lower && writesTo(run.Trace.Work(), h.source) > writesTo(q.Life, h.source):
+	case !isCall && h.how == outcome.Lower && writesTo(run.Trace.Work(), h.source) > writesTo(q.Life, h.source)*row.Trial.Jobs():
 		return "it was subtracted twice, so use " + onceOnly
 	case !isCall && key == Doubled && subject != h.source:
 		return onceOnly
@@ -110,4 +114,11 @@ func fixOf(f *Finding, row *Row, harms []harm, q *queue.Description) string {
 		return stableKey + ". If the message has one, such as request_id, give the number of its field: --idempotency-field " + method + "=NUMBER"
 	}
 	return stableKey
+}
+
+// endsWith reports whether the step that ends a job also writes a source.
+func endsWith(q *queue.Description, source string) bool {
+	return slices.ContainsFunc(q.Life, func(s history.Step) bool {
+		return slices.Contains(s.Sources(), source) && slices.Contains(s.Sources(), q.Jobs) && source != q.Jobs && !q.IsClaim(s.Name)
+	})
 }

@@ -164,13 +164,19 @@ func (r *Reference) compare(data history.Data) (harms []harm) {
 			continue
 		}
 		for _, f := range fields {
-			harms = append(harms, harm{
-				kind: harmOf(f.Difference), how: f.Kind, source: d.Source, subject: f.Subject, line: f.Line, diff: f.Diff, risesByOne: f.RisesByOne,
-			})
+			h := harm{kind: harmOf(f.Difference), how: f.Kind, source: d.Source, subject: f.Subject, line: f.Line, diff: f.Diff, risesByOne: f.RisesByOne}
+			if kind := ofSubtraction[f.Kind]; kind != "" && r.q.Lowers(f.Subject) {
+				h.kind = kind
+				h.risesByOne = false
+			}
+			harms = append(harms, h)
 		}
 	}
 	return withCauses(harms, data)
 }
+
+// ofSubtraction has the harms to a number that a job lowers, such as a stock.
+var ofSubtraction = map[outcome.Kind]string{outcome.Higher: Lost, outcome.Lower: Doubled}
 
 // harmOfRecord sorts a document or a call that is missing or extra. A further document in the queue
 // is a job or a lock that was not deleted, unless the workers add jobs there.

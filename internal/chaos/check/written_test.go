@@ -24,7 +24,7 @@ var writes = map[string]string{
 	"publish": "jobs 1 status", "claim": "jobs 1 holder until attempts", "renew": "jobs 1 until", "note": "jobs 1 note",
 	"tally": "jobs 1 attempts", "credit": "jobs 1 cents", "fail": "jobs 1 until error", "end": "jobs 1 status", "end-other": "jobs 2 status",
 	"lock": "locks 1 holder", "unlock": "locks 1", "archive": "archive 1 attempts", "limit": "limits api calls",
-	"restock": "stock widget free", "total": "stats all cents", "tick": "stats all seenAt", "count": "stats all cents",
+	"restock": "stock widget free", "take": "stock widget free", "total": "stats all cents", "tick": "stats all seenAt", "count": "stats all cents",
 }
 
 // traceOf parses steps such as "a claim": a process, and what it does. "futile" or a time such as
@@ -52,6 +52,9 @@ func traceOf(text string) (trace history.Trace) {
 			id := history.RecordID{Source: write[0], Key: write[1]}
 			if step.Changes {
 				step.Changed = []history.Change{{RecordID: id, Fields: write[2:], Creates: step.Creates, Deletes: step.Deletes}}
+			}
+			if step.Name == "take" {
+				step.Changed[0].Moves = map[string]int{"free": -1}
 			}
 		}
 		step.At = at

@@ -102,6 +102,8 @@ type Change struct {
 	Creates, Deletes bool
 	// Transitions has the fields that have gone from one word to another, as in "status=paid".
 	Transitions []string
+	// Moves has the sign of the change of each number.
+	Moves map[string]int
 	// IsElement is that of the record.
 	IsElement bool
 	// Shape and Values describe a created record: its fields with their constant words, and the

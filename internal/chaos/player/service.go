@@ -96,7 +96,7 @@ func (r *Run) SetUp() error {
 	inTime, err := r.Wait(setupTime, setup.IsDone)
 	switch {
 	case errors.Is(err, rig.ErrPublisher):
-		return fmt.Errorf("%w: the command of --setup has failed%s", rig.ErrWorker, setup.Stderr())
+		return fmt.Errorf("%w: the command of --setup has failed%s\n%s", rig.ErrWorker, setup.Stderr(), r.ConnectAdvice())
 	case err == nil && !inTime:
 		return fmt.Errorf("%w: the command of --setup has not exited within %v; let it close its connections%s", rig.ErrWorker, setupTime, setup.Stderr())
 	}

@@ -70,6 +70,14 @@ func (i *Idle) keepsChanging(c history.Change) {
 	}
 }
 
+// couldMake reports whether there are changes, and only to fields that idle workers keep changing.
+func (i *Idle) couldMake(changes []history.Change) bool {
+	return len(changes) > 0 && !slices.ContainsFunc(changes, func(c history.Change) bool {
+		isOther := func(field string) bool { return !i.fields[idleField{c.Source, state.General(c.Key), field}] }
+		return c.Creates || c.Deletes || !i.records[c.RecordID] || len(c.Fields) == 0 || slices.ContainsFunc(c.Fields, isOther)
+	})
+}
+
 // Sends reports whether idle workers take a step with a name.
 func (i *Idle) Sends(name string) bool { return i.names[name] }
 
@@ -124,6 +132,8 @@ func (l *Load) MayBeOfJob(process string, step *history.Step) bool {
 func (l *Load) Label(process string, step *history.Step) {
 	isPublished := step.Process == history.Publisher
 	switch {
+	case isPublished && l.q.Idle.couldMake(step.Changed): // a client of the queue may run its timers too
+		step.IsBackground = true
 	case isPublished:
 		for _, source := range step.Sources() {
 			l.sources[source] = true

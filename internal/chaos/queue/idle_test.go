@@ -43,3 +43,17 @@ func TestAStepIsBackgroundByItsNameAndItsRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestAPublisherMayRunTheTimersOfIdleWorkers(t *testing.T) {
+	update := func(process, field string) history.Step {
+		change := history.Change{RecordID: history.RecordID{Source: "version", Key: "1"}, Fields: []string{field}}
+		return history.Step{Process: process, Name: "update version", Changes: true, Changed: []history.Change{change}}
+	}
+	load := Description{}.WithIdle(history.Trace{update("worker", "sweptAt")}).NewLoad(nil)
+	for field, want := range map[string]bool{"sweptAt": true, "balance": false} {
+		step := update(history.Publisher, field)
+		if load.Label(history.Publisher, &step); step.IsBackground != want {
+			t.Errorf("its write to %s is background: got %v", field, step.IsBackground)
+		}
+	}
+}

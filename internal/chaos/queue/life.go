@@ -238,6 +238,22 @@ func (d *Description) learnMarks(runs []*history.Run) {
 	}
 }
 
+// Lowers reports whether a job without faults makes a number smaller, and never larger. The field
+// follows its collection.
+func (d *Description) Lowers(field string) (lowers bool) {
+	for _, step := range d.Life {
+		for _, c := range step.Changed {
+			for name, sign := range c.Moves {
+				if c.Source+"."+name == field && sign > 0 {
+					return false
+				}
+				lowers = lowers || c.Source+"."+name == field
+			}
+		}
+	}
+	return lowers
+}
+
 // Touches reports whether a job without faults changes a record.
 func (d *Description) Touches(id history.RecordID) bool {
 	return slices.ContainsFunc(d.Life, func(step history.Step) bool {

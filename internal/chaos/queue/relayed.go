@@ -32,10 +32,12 @@ func (d *Description) learnRelayed(work history.Trace) {
 	d.Jobs = ""
 	for _, source := range own {
 		d.structures[source] = d.elements[source] || !d.published[source]
-		if d.published[source] && (d.Jobs == "" || (d.structures[d.Jobs] && !d.structures[source])) {
+		isBetter := (d.structures[d.Jobs] && !d.structures[source]) || slices.Contains(d.Tallies, d.Jobs)
+		if d.published[source] && (d.Jobs == "" || (isBetter && !slices.Contains(d.Tallies, source))) {
 			d.Jobs = source
 		}
 	}
+	d.Tallies = slices.DeleteFunc(d.Tallies, func(source string) bool { return source == d.Jobs })
 	for _, source := range d.Idle.Sources { // such as a register of all clients of the queue
 		if _, isOfJob := d.elements[source]; d.published[source] && !isOfJob {
 			d.Collections = withOnce(d.Collections, source)
@@ -78,7 +80,7 @@ func (d *Description) learnRelayed(work history.Trace) {
 // one, since its record exists before, and a later step gives it back.
 func (d *Description) isTally(source string, work history.Trace) bool {
 	_, isPlaced := d.Given.Bookkeeping()
-	if isPlaced || d.Given.isNamed(source) || d.published[source] || slices.Contains(d.Idle.Sources, source) {
+	if isPlaced || d.Given.isNamed(source) || slices.Contains(d.Idle.Sources, source) {
 		return false
 	}
 	var changes []history.Change
@@ -86,6 +88,9 @@ func (d *Description) isTally(source string, work history.Trace) bool {
 		if i := slices.IndexFunc(step.Changed, func(c history.Change) bool { return c.Source == source }); i >= 0 {
 			changes = append(changes, step.Changed[i])
 		}
+	}
+	if d.published[source] { // as a wallet or a stock is
+		return len(changes) == 1 && len(changes[0].Moves) > 0 && !changes[0].IsElement
 	}
 	return len(changes) == 1 || (len(changes) > 1 && changes[0].Creates)
 }

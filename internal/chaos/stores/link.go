@@ -67,6 +67,7 @@ func (l *link) readReplies(f framing) {
 			reply = nil
 		}
 	})
+	_, _ = l.client.Write(reply) // the server's last words, such as a fatal error
 }
 
 // eachMessage reads a connection until it fails.

@@ -127,8 +127,9 @@ func recordsOf(key redisKey, reply resp.Value) (records []history.Record) {
 		for _, group := range reply.Items[3].Items {
 			for _, pending := range group.Items[1].Items {
 				id, of := pending.Items[0].Text, group.Items[0].Text
-				add(id+" "+of, []string{"group", of, "consumer", pending.Items[1].Text, "deliveries", pending.Items[3].Text},
-					[]string{"XACK", name, of, id})
+				consumer, deliveries := pending.Items[1].Text, pending.Items[3].Text
+				add(id+" "+of, []string{"group", of, "consumer", consumer, "deliveries", deliveries},
+					[]string{"XACK", name, of, id}, []string{"XCLAIM", name, of, consumer, "0", id, "RETRYCOUNT", deliveries, "FORCE"})
 			}
 		}
 	default: // of a module

@@ -32,7 +32,7 @@ type redisClient struct {
 }
 
 // sessionCommands change no record, and are no sign that a worker polls.
-var sessionCommands = []string{"AUTH", "CLIENT", "COMMAND", "HELLO", "INFO", "PING", "QUIT", "SCRIPT", "SELECT", "UNWATCH", "WATCH"}
+var sessionCommands = []string{"AUTH", "CLIENT", "COMMAND", "HELLO", "INFO", "PING", "SCRIPT", "SELECT", "UNWATCH", "WATCH"}
 
 func (s *redisServer) Relay(client net.Conn, handle Handler) (err error) {
 	c := &redisClient{server: s, handle: handle}
@@ -86,6 +86,9 @@ func (c *redisClient) serve(command []string) bool {
 	switch {
 	case resp.Subscribes(command):
 		c.hasSubscribed.Store(true)
+		c.pass(encode(command...))
+		return true
+	case name == "QUIT": // the server hangs up right after its reply
 		c.pass(encode(command...))
 		return true
 	case name == "EXEC" && c.queued != nil:

@@ -4,6 +4,7 @@ package stores
 
 import (
 	"context"
+	"io"
 	"maps"
 	"net"
 	"os"
@@ -175,6 +176,25 @@ func TestRedisSavesAndRestoresEachTypeOfKey(t *testing.T) {
 	r.redisClient(t)("LPOP list", "RPUSH list b", "SPOP set", "ZADD sorted 2 a", "HSET hash b 2", "SET text c", "XADD stream 2 a 2",
 		"XREADGROUP GROUP all me STREAMS stream >", "SELECT 2", "DEL text")
 	r.wantRestored(t, before)
+}
+
+func TestTheTakeoverOfAStreamsEntryIsAChange(t *testing.T) {
+	_, r := open(t, Redis)
+	send := r.redisClient(t)
+	send("XADD stream 1 a 1", "XGROUP CREATE stream all 0", "XREADGROUP GROUP all first STREAMS stream >")
+	before := r.listAll(t)
+	send("XAUTOCLAIM stream all second 0 0")
+	r.wantRestored(t, before)
+}
+
+func TestRedisAnswersBeforeItHangsUp(t *testing.T) {
+	_, r := open(t, Redis)
+	conn := must(net.Dial("tcp", r.address))
+	defer conn.Close()
+	must(conn.Write([]byte("SET a 1\r\nQUIT\r\n")))
+	if got := string(must(io.ReadAll(conn))); got != "+OK\r\n+OK\r\n" {
+		t.Errorf("got %q", got)
+	}
 }
 
 func TestAStepOfPostgresIsACommit(t *testing.T) {

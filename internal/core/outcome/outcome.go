@@ -55,6 +55,8 @@ type Difference struct {
 	StandsFor []string `json:",omitempty"`
 	// HasFreshKey says that a repeated call has had another idempotency key than the first.
 	HasFreshKey bool `json:",omitempty"`
+	// OfStep names the step that has left a key, if the states between the steps show that.
+	OfStep string `json:",omitempty"`
 	// IsOfHang says that the run has a request that never gets an answer. Diff says why.
 	IsOfHang bool `json:",omitempty"`
 }

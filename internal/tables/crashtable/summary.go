@@ -20,6 +20,8 @@ type Unchecked struct {
 	// Uncompared names the data that no run compares, although the user has not ignored it.
 	// The test then passes only in part.
 	Uncompared []string
+	// Caches has those of them that a read or a miss fills.
+	Caches []string
 	// Races counts those that were left out, wholly or in part.
 	Races int
 	// Untried names the races that can happen, and have had no run. The test then passes only in
@@ -33,9 +35,22 @@ type Unchecked struct {
 
 // warnings returns the reasons for a pass in part.
 func (u Unchecked) warnings() (reasons []string) {
-	if len(u.Uncompared) > 0 {
-		reasons = append(reasons, "this data cannot be compared, so a bug in it would pass: "+strings.Join(firstOf(u.Uncompared, NamesInLine, "names"), ", ")+
-			". -v says why. If it does not matter, add a line \"ignore NAME\" to the test's approved file, or list a Redis key in Service.Caches")
+	var caches, others []string
+	for _, name := range u.Uncompared {
+		if slices.Contains(u.Caches, name) {
+			caches = append(caches, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	if len(others) > 0 {
+		reasons = append(reasons, "this data cannot be compared, so a bug in it would pass: "+strings.Join(firstOf(others, NamesInLine, "names"), ", ")+
+			". -v says why. If it does not matter, add a line \"ignore NAME\" to the test's approved file")
+	}
+	if len(caches) > 0 {
+		reasons = append(reasons, fmt.Sprintf("these keys cannot be compared, and a miss fills them, so a stale cache would pass: %s. "+
+			"List them in Service.Caches, as in %q, which checks that the answers are the same without them",
+			strings.Join(firstOf(caches, NamesInLine, "keys"), ", "), strings.TrimPrefix(caches[0], "redis:")))
 	}
 	if len(u.Untried) > 0 {
 		reasons = append(reasons, "these races were not tried, so a bug in one would pass: "+strings.Join(firstOf(u.Untried, NamesInLine/2, "races"), "; ")+

@@ -44,6 +44,7 @@ var dimensions = map[string][]string{
 	"silence":       {"no", "no", "no", "before", "after"},
 	"daily":         {"no", "no", "yes"}, // on Redis, its keys have the date
 	"calls":         {"1", "1", "2", "3"},
+	"stock":         {"counted-up", "published"}, // on Redis and PostgreSQL, a job may subtract from it
 	"needs-id":      {"no", "yes"},
 	"compensates":   {"no", "no", "yes"},
 	"write":         {"none", "upsert", "upsert", "guarded-total", "transaction"},
@@ -136,6 +137,14 @@ func (d draw) is(name string, values ...string) bool { return slices.Contains(va
 func (d draw) has(bugs ...string) bool { return d.is("bug", bugs...) }
 
 func (d draw) countsFailures() bool { return d.is("count", "at-failure") || d.has("key-after-failure") }
+
+// reservation is what a job adds to the stock.
+func (d draw) reservation() int {
+	if d.is("stock", "published") {
+		return -2
+	}
+	return 1
+}
 
 func (d draw) span(name string) time.Duration {
 	span, _ := time.ParseDuration(d[name]) // the dimensions have only valid ones

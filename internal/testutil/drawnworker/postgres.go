@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"os"
 	"time"
 
@@ -52,6 +53,11 @@ func (s *postgresStore) exec(ctx context.Context, statement string, arguments ..
 }
 
 func (s *postgresStore) publish(ctx context.Context, order int) error {
+	if s.is("stock", "published") {
+		if err := s.exec(ctx, "update stock set reserved = 100 where reserved = 0"); err != nil {
+			return err
+		}
+	}
 	return s.exec(ctx, "insert into jobs (number) values ($1)", order)
 }
 
@@ -82,7 +88,7 @@ func (s *postgresStore) claim(ctx context.Context) (*job, error) {
 		statement += ", logged as (insert into attempts select id, holder from claimed)"
 	}
 	if s.has("counts-in-claim") {
-		statement += ", taken as (update stock set reserved = reserved + 1 from claimed)"
+		statement += fmt.Sprintf(", taken as (update stock set reserved = reserved + %d from claimed)", s.reservation())
 	}
 	if err == nil {
 		err = s.db.QueryRow(ctx, statement+" select id, number, attempts, failures from claimed", arguments...).
@@ -151,7 +157,7 @@ func (s *postgresStore) addLine(ctx context.Context, j *job) error {
 }
 
 func (s *postgresStore) reserve(ctx context.Context) error {
-	return s.exec(ctx, "update stock set reserved = reserved + 1")
+	return s.exec(ctx, "update stock set reserved = reserved + $1", s.reservation())
 }
 
 func (s *postgresStore) write(ctx context.Context, j *job) error {

@@ -38,6 +38,9 @@ func (s *redisStore) publish(ctx context.Context, order int) error {
 	}
 	_, err := s.client.TxPipelined(ctx, func(all redis.Pipeliner) error {
 		all.HSetNX(ctx, "stats", "cents", 0)
+		if s.is("stock", "published") {
+			all.HSetNX(ctx, "stock", "reserved", 100)
+		}
 		all.HSet(ctx, key, "order", order, "state", "open")
 		return all.ZAdd(ctx, "due", redis.Z{Member: key, Score: float64(after(0))}).Err()
 	})
@@ -46,7 +49,7 @@ func (s *redisStore) publish(ctx context.Context, order int) error {
 
 // claimScript takes the first job that is due, or the one that the worker has read before.
 var claimScript = redis.NewScript(`
-local now, expiry, token, count, chosen, isRacy, reserves = unpack(ARGV)
+local now, expiry, token, count, chosen, isRacy, reserves, reservation = unpack(ARGV)
 local key = chosen ~= '' and chosen or redis.call('ZRANGE', KEYS[1], 0, now, 'BYSCORE', 'LIMIT', 0, 1)[1]
 local due = key and redis.call('ZSCORE', KEYS[1], key)
 if isRacy == '0' and (not due or tonumber(due) > tonumber(now)) then return nil end
@@ -54,7 +57,7 @@ redis.call('ZADD', KEYS[1], expiry, key)
 redis.call('HSET', key, 'holder', token)
 if count == 'in-claim' then redis.call('HINCRBY', key, 'attempts', 1) end
 if count == 'log' then redis.call('RPUSH', 'attempts', token) end
-if reserves == '1' then redis.call('HINCRBY', 'stock', 'reserved', 1) end
+if reserves == '1' then redis.call('HINCRBY', 'stock', 'reserved', reservation) end
 local order, attempts, failures = unpack(redis.call('HMGET', key, 'order', 'attempts', 'failures'))
 return {key, order or '0', attempts or '0', failures or '0'}`)
 
@@ -74,7 +77,7 @@ func (s *redisStore) claim(ctx context.Context) (*job, error) {
 		chosen = due[0]
 	}
 	claimed, err := claimScript.Run(ctx, s.client, []string{"due"},
-		after(0), expiry, j.token, s.draw["count"], chosen, s.has("racy-claim"), s.has("counts-in-claim")).StringSlice()
+		after(0), expiry, j.token, s.draw["count"], chosen, s.has("racy-claim"), s.has("counts-in-claim"), s.reservation()).StringSlice()
 	if errors.Is(err, redis.Nil) {
 		return nil, errNoJob
 	}
@@ -146,7 +149,7 @@ func (s *redisStore) endInTransaction(ctx context.Context, j *job) error {
 }
 
 func (s *redisStore) reserve(ctx context.Context) error {
-	return s.client.HIncrBy(ctx, "stock", "reserved", 1).Err()
+	return s.client.HIncrBy(ctx, "stock", "reserved", int64(s.reservation())).Err()
 }
 
 func (s *redisStore) write(ctx context.Context, j *job) error {

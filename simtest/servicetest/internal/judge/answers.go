@@ -56,7 +56,8 @@ func (l *Library) wrongAnswer(got *observed.Observation, s observed.Step, index 
 		first.Reply = reply
 		again = l.fieldsOf(first)
 	}
-	paths := slices.DeleteFunc(told.differsFrom(want), func(path string) bool {
+	differing := told.differsFrom(want)
+	paths := slices.DeleteFunc(slices.Clone(differing), func(path string) bool {
 		isRandom := outcome.IsMasked(want[path]) && told[path] != "" && told[path] != "0" // it may look like a word
 		return told[path] == again[path] || isRandom
 	})
@@ -84,6 +85,18 @@ func (l *Library) wrongAnswer(got *observed.Observation, s observed.Step, index 
 		d.Diff = told.beside(want, path)
 		add(d, path, isUnjudged(path))
 	}
+	// A repeat may rightly count no changed rows, but not charge an amount of 0. A flag, a word or a
+	// status beside that number would have told the client which it is.
+	isAmount := func(path string) bool {
+		return path != statusField && isNumber(want[path]) && isNumber(told[path]) && !(isBit(want[path]) && isBit(told[path]))
+	}
+	if !slices.ContainsFunc(differing, func(path string) bool { return !isAmount(path) && !l.isUnsteady(s, path) }) {
+		for _, path := range differing {
+			if !slices.Contains(paths, path) && !l.isUnsteady(s, path) {
+				tolerated = append(tolerated, uncompared(outcome.WrongAnswer.Of(s.Name, path), s, path+ofRepeat))
+			}
+		}
+	}
 	for _, path := range l.unstoredFields(got, s, index, usual) {
 		d := outcome.WrongAnswer.Of(s.Name, path).Because("its value is stored nowhere, whereas each run without faults has stored the one that it answers with")
 		// A correct program may have stored the request ID of an earlier try, the token of one that
@@ -92,6 +105,9 @@ func (l *Library) wrongAnswer(got *observed.Observation, s observed.Step, index 
 	}
 	return wrong, tolerated
 }
+
+// ofRepeat ends the name by which a user ignores a field only where it is that of a repeat.
+const ofRepeat = ".again"
 
 func isNumber(text string) bool {
 	_, err := strconv.ParseFloat(text, 64)

@@ -34,7 +34,7 @@ type Library struct {
 	// Again has the observed.Step.Again of each step that is sent twice in a row.
 	Again map[int]history.Reply
 	// Timed has the numbers in answers that depend on the pace of the requests or of their calls,
-	// or on how many requests there were, as "ROUTE.path".
+	// or on how many requests there were, and the fields that vary by themselves, as "ROUTE.path".
 	Timed map[string]bool
 	// Logs has the result of origin.Task.Logs for all steps.
 	Logs []string

@@ -4,6 +4,7 @@ package judge
 // step should have deleted is a finding.
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -22,8 +23,13 @@ func (l *Library) surplusKeys(got *observed.Observation, id scene.ID) (spare, un
 	}
 	for _, d := range usual.Form.Leftovers(usual.Before, usual.Ends[0], usual.Form.Apply(end)) {
 		isOfSource := func(r state.Record) bool { return l.Form.SourceOf(r) == d.Source }
-		if l.isInOrder(got, id) && l.missesDeletion(got, d.Source) {
+		step := -1
+		if l.isInOrder(got, id) {
+			step = l.missedDeletion(got, d.Source)
+		}
+		if step >= 0 {
 			d.Tolerated = ""
+			d.OfStep = got.Steps[step].Name
 			undeleted = append(undeleted, d.Because("a run without faults deletes that key"))
 		} else if !slices.ContainsFunc(end.Omitted, isOfSource) { // the reference lists none of those
 			spare = append(spare, d)
@@ -32,17 +38,19 @@ func (l *Library) surplusKeys(got *observed.Observation, id scene.ID) (spare, un
 	return spare, undeleted
 }
 
-// missesDeletion reports whether a step has found its usual keys in a source, and deleted fewer.
-func (l *Library) missesDeletion(got *observed.Observation, source string) bool {
-	for step, usual := range l.Deletions {
+// missedDeletion returns the first step that has found its usual keys in a source and deleted
+// fewer, or -1.
+func (l *Library) missedDeletion(got *observed.Observation, source string) int {
+	for _, step := range slices.Sorted(maps.Keys(l.Deletions)) {
+		usual := l.Deletions[step]
 		own := l.Form.Deletions(outcome.Course{
 			Before: got.Between[step].With(l.isRevoked), After: got.After(step).With(l.isRevoked), End: got.State.With(l.isRevoked),
 		})[source]
 		if own.Had >= usual[source].Had && own.Deleted < usual[source].Deleted {
-			return true
+			return step
 		}
 	}
-	return false
+	return -1
 }
 
 // isRevoked reports whether a step deletes keys of that kind. They must then go even if their TTL

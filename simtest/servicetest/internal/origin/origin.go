@@ -163,6 +163,9 @@ func (t *tracer) stepOf(it *item) int {
 	if named := slices.IndexFunc(t.run.Steps, func(s Step) bool { return s.Name == d.Subject }); named >= 0 && it.record == nil {
 		return named
 	}
+	if named := slices.IndexFunc(t.run.Steps, func(s Step) bool { return s.Name == d.OfStep }); named >= 0 && d.OfStep != "" {
+		return named
+	}
 	if d.Kind == outcome.FlowFails || d.Kind == outcome.FlowHangs || d.Kind == outcome.NotSent {
 		return len(t.run.Steps) - 1
 	}

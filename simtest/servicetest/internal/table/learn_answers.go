@@ -29,6 +29,9 @@ func (l *learner) learnTimed(survey *observed.Observation) error {
 	if l.usual() == nil {
 		return nil
 	}
+	for _, name := range l.Library.VaryingFields(l.usual()) { // the fewer runs of a race may agree on it by chance
+		l.Library.Timed[name] = true
+	}
 	l.eachAnswer(survey, l.Library.LearnTimed)
 	if !slices.ContainsFunc(slices.Concat(survey.Steps, survey.Reads), l.Library.HasNumber) {
 		return nil

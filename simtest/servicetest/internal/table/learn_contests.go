@@ -29,7 +29,7 @@ func (l *learner) listContests(survey *observed.Observation) (entries []rows.Ent
 	for _, step := range l.workload.Outline.Steps {
 		routes = append(routes, step.Route)
 		rivals := l.rivalsOf(step, survey)
-		if len(rivals) == 0 {
+		if _, isGiven := l.test.App.Rivals[step.Route]; len(rivals) == 0 && !isGiven {
 			alone = append(alone, step.Name)
 		}
 		if len(rivals) == 0 && l.needsRival(step, survey) {

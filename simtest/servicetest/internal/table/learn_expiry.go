@@ -42,6 +42,9 @@ func (l *learner) learnExpiry(survey *probe) {
 		return o.outlives[source] || isFilledOnMiss(source, survey.Observation)
 	})
 	for source, outlives := range o.outlives {
+		if isCacheOfRead(source, survey.Observation) {
+			l.unchecked.Caches = append(l.unchecked.Caches, source)
+		}
 		remains := slices.ContainsFunc(survey.State.Records, func(r state.Record) bool { return r.Source == source && r.TTL > 0 })
 		switch {
 		case outlives && isFilledOnMiss(source, survey.Observation):
@@ -73,6 +76,18 @@ func revokedSources(survey *observed.Observation) map[string]bool {
 		}
 	}
 	return sources
+}
+
+// isCacheOfRead reports whether a miss fills the keys of a source, and a read of the flow looks at
+// them. A counter of requests is written by a read too, but nothing is served from it.
+func isCacheOfRead(source string, survey *observed.Observation) bool {
+	isLookup := func(c observed.Call) bool {
+		isOfRead := slices.ContainsFunc(survey.Reads, func(read observed.Step) bool { return read.IsDuring(c) })
+		return isOfRead && !c.IsDurable && (state.IsTarget(source, c.Target) || slices.ContainsFunc(c.Uses, func(use operation.Use) bool {
+			return state.MayBeObject(source, use.Object)
+		}))
+	}
+	return isFilledOnMiss(source, survey) && slices.ContainsFunc(survey.Calls, isLookup)
 }
 
 // isFilledOnMiss reports whether a read of the flow writes a key, or a step does so after it has
