@@ -21,16 +21,22 @@ type requests struct {
 	subscribing map[int]engine.SubscribeOptions
 	subscribed  map[subscriber]engine.SubscribeOptions
 	policies    map[groupTopic][]engine.SubscribeOptions // all so far
-	publishing  map[int]*protocol.Publishing
+	publishing  map[int]*publishing
 	operating   map[int]protocol.Operating
 	// onlyPolls is set once a replica has done without change streams.
 	onlyPolls bool
 }
 
+// publishing is a call that has begun at a step.
+type publishing struct {
+	protocol.Publishing
+	step int
+}
+
 func newRequests() requests {
 	return requests{
 		opening: map[int]engine.Options{}, subscribing: map[int]engine.SubscribeOptions{},
-		policies: map[groupTopic][]engine.SubscribeOptions{}, publishing: map[int]*protocol.Publishing{},
+		policies: map[groupTopic][]engine.SubscribeOptions{}, publishing: map[int]*publishing{},
 		subscribed: map[subscriber]engine.SubscribeOptions{}, operating: map[int]protocol.Operating{},
 	}
 }
@@ -54,7 +60,7 @@ func (r *requests) note(event *journal.Event, remark *journal.Remark) {
 		r.policies[key] = append(r.policies[key], asked.Options)
 		r.onlyPolls = r.onlyPolls || process.ChangeStreams == engine.ChangeStreamsDisabled
 	case protocol.AsksToPublish:
-		r.publishing[event.Task] = new(decode[protocol.Publishing](remark))
+		r.publishing[event.Task] = &publishing{decode[protocol.Publishing](remark), event.Step}
 	case protocol.AsksToOperate:
 		r.operating[event.Task] = decode[protocol.Operating](remark)
 	}
@@ -140,7 +146,7 @@ func checkStoredPolicy(s *State, stored *Subscription) {
 
 // checkPublished judges the result for one message. The engine reports the messages that it has not
 // stored first, without an event, and then the others in order.
-func checkPublished(s *State, asked *protocol.Publishing, got *journal.Publication) {
+func checkPublished(s *State, asked *publishing, got *journal.Publication) {
 	if got.Event == "" || len(asked.Messages) == 0 {
 		return
 	}
@@ -153,6 +159,7 @@ func checkPublished(s *State, asked *protocol.Publishing, got *journal.Publicati
 	case isReused && message.Key == "":
 		s.Violate("expected no reused key for order %d, which has none; saw %s", message.Number, got.Error)
 	case stored == nil || stored.Gone: // it may be in an open transaction; I1 judges the rest
+	case got.InTransaction && stored.step > asked.step: // that transaction is gone, and will not commit
 	case stored.Topic != asked.Topic:
 		s.Violate("expected Publish to return an event of topic %s; saw event %s of topic %s", asked.Topic, stored.ID, stored.Topic)
 	case !isReused && stored.number != int64(message.Number):
