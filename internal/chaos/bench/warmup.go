@@ -141,14 +141,21 @@ func (b *Bench) learnIdle(startup history.Trace) error {
 	return nil
 }
 
-// idle skips a span in which no job runs. In real time it does nothing.
+// idle skips a span in which no job runs. In real time it does nothing. A busy machine must not cut
+// it short, or a daily job would later look like a harm, so it goes on while the clock still skips.
 func (b *Bench) idle(span time.Duration) error {
-	const maxChanges = 2000
+	const maxChanges, withoutSkip, inAll = 2000, 20 * time.Second, 3 * time.Minute
 	if !b.Skips() {
 		return nil
 	}
 	b.isIdling = true
-	err := b.linger(span, 20*time.Second, func() bool { return b.log.times().background > maxChanges })
+	skipped, skippedAt := b.run.Clock.Skipped(), time.Now()
+	err := b.linger(span, inAll, func() bool {
+		if now := b.run.Clock.Skipped(); now > skipped+time.Second {
+			skipped, skippedAt = now, time.Now()
+		}
+		return b.log.times().background > maxChanges || time.Since(skippedAt) > withoutSkip
+	})
 	b.isIdling = false
 	b.log.noteStep(b.run.Now())
 	if err != nil {

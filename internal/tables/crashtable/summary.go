@@ -20,7 +20,7 @@ type Unchecked struct {
 	// Uncompared names the data that no run compares, although the user has not ignored it.
 	// The test then passes only in part.
 	Uncompared []string
-	// Caches has those of them that a read or a miss fills.
+	// Caches has the keys that a read fills.
 	Caches []string
 	// Races counts those that were left out, wholly or in part.
 	Races int
@@ -48,7 +48,7 @@ func (u Unchecked) warnings() (reasons []string) {
 			". -v says why. If it does not matter, add a line \"ignore NAME\" to the test's approved file")
 	}
 	if len(caches) > 0 {
-		reasons = append(reasons, fmt.Sprintf("these keys cannot be compared, and a miss fills them, so a stale cache would pass: %s. "+
+		reasons = append(reasons, fmt.Sprintf("these keys cannot be compared, and a read fills them, so a stale cache would pass: %s. "+
 			"List them in Service.Caches, as in %q, which checks that the answers are the same without them",
 			strings.Join(firstOf(caches, NamesInLine, "keys"), ", "), strings.TrimPrefix(caches[0], "redis:")))
 	}

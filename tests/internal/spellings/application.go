@@ -29,8 +29,7 @@ type application struct {
 	Draw
 	bug     bug
 	isFixed bool
-	// ignored has the names that the result of the fixed form has advised to ignore.
-	ignored []string
+	advice
 	// disk is that of one run.
 	disk simtest.Disk
 }
@@ -77,9 +76,7 @@ func (a application) service(w *simtest.World, store Store) servicetest.Service 
 		Hosts:    []string{bank}, IdempotencyKeys: map[string]string{bank: keyHeader},
 		ReadOnlyFailover: a.bug.keepsReaders,
 		Ignore:           a.ignored,
-	}
-	if a.bug.read != nil {
-		s.Caches = []string{Cache + ":*"}
+		Caches:           a.caches,
 	}
 	if a.Refusal == byFinalConflict {
 		s.Final = []int{http.StatusConflict}
@@ -276,6 +273,12 @@ func (a application) setUp(client Client, out http.ResponseWriter) error {
 	writes := []Write{{Table: Sessions, Key: session, Value: time.Now().Format(time.RFC3339Nano)}}
 	if a.bug.stock != "" {
 		writes = append(writes, Write{Table: Things, Key: keys[a.Keys][1], Value: a.bug.stock})
+	}
+	if store, ok := client.(Expiring); ok && a.bug.hasTokens && a.Login == withCookie { // another user has logged in
+		ttl, _ := time.ParseDuration(a.Expiry) // it is our own constant
+		if err := store.Keep(Tokens, rand.Text(), "bob", ttl); err != nil {
+			return err
+		}
 	}
 	_, err := client.Commit(writes...)
 	return err

@@ -35,6 +35,8 @@ type bug struct {
 	isUnordered bool
 	// isUpload puts a document into the body, and the values into the query.
 	isUpload bool
+	// hasTokens says that it keeps sessions in Tokens.
+	hasTokens bool
 	// read, if set, serves a GET that the flow sends before and after its steps. It uses Cache.
 	read func(*call) (string, error)
 	// poll, if set, runs in the background.

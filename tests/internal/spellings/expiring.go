@@ -25,7 +25,7 @@ const Cache, Tokens = "cache", "tokens"
 
 var bugsOfExpiry = []bug{
 	{
-		name: "failed-logout", thing: "device", serve: logInOrOut, events: []string{"login", "logout"}, stores: []string{"redis"},
+		name: "failed-logout", thing: "device", serve: logInOrOut, events: []string{"login", "logout"}, stores: []string{"redis"}, hasTokens: true,
 		finding: regexp.MustCompile(`logout.* leaves extra .*tokens|POST /take\S* leaves extra .*tokens`), class: toldSuccess, call: "store.Delete(Tokens",
 	},
 	{

@@ -47,11 +47,11 @@ func Run(t *testing.T, stores Stores, options simtest.Options) {
 		if t.Run(d.String()+",faulty", func(t *testing.T) { first = d.wantBug(t, store, options) }) {
 			found++
 		}
-		var advised []string
+		var advised advice
 		if t.Run(d.String()+",fixed", func(t *testing.T) { advised = d.wantNoBug(t, store, options) }) {
 			spared++
 		}
-		if len(advised) > 0 {
+		if len(advised.ignored)+len(advised.caches) > 0 {
 			t.Run(d.String()+",advised", func(t *testing.T) { d.wantBugDespite(t, store, options, advised) })
 		}
 		if first != "" && t.Run(d.String()+",command", func(t *testing.T) { d.wantFixSeen(t, store, options, first) }) {
@@ -63,7 +63,11 @@ func Run(t *testing.T, stores Stores, options simtest.Options) {
 }
 
 func (d Draw) form(isFixed bool) application {
-	return application{Draw: d, bug: d.bug(), isFixed: isFixed}
+	a := application{Draw: d, bug: d.bug(), isFixed: isFixed}
+	if a.bug.read != nil {
+		a.caches = []string{Cache + ":*"}
+	}
+	return a
 }
 
 func (d Draw) wantBug(t *testing.T, store Store, options simtest.Options) block {
@@ -95,23 +99,43 @@ func (d Draw) wantFixSeen(t *testing.T, store Store, options simtest.Options, fi
 	}
 }
 
-// wantBugDespite takes the names that the fixed form was advised to ignore.
-func (d Draw) wantBugDespite(t *testing.T, store Store, options simtest.Options, advised []string) {
+// wantBugDespite gives the faulty form only what the fixed form was advised.
+func (d Draw) wantBugDespite(t *testing.T, store Store, options simtest.Options, advised advice) {
 	faulty := d.form(false)
-	faulty.ignored = advised
+	faulty.advice = advised
 	findings := faulty.explore(t, store, options).CrashTable.Findings
 	if !slices.ContainsFunc(findings, func(f simtest.CrashFinding) bool { return f.Severity == faulty.bug.class }) {
-		t.Errorf("ignoring %q hides the bug:\n%s", advised, describe(findings))
+		t.Errorf("the advice %q hides the bug:\n%s", advised, describe(findings))
 	}
 }
 
-var advice = regexp.MustCompile(`cannot be compared, so a bug in it would pass: (.*?)\. -v says`)
+// advice has the names to ignore, and the keys to list as caches.
+type advice struct{ ignored, caches []string }
 
-// wantNoBug returns the names that the result advises to ignore.
-func (d Draw) wantNoBug(t *testing.T, store Store, options simtest.Options) (advised []string) {
-	report := d.form(true).explore(t, store, options)
-	if names := advice.FindStringSubmatch(strings.Join(report.Reasons, "\n")); names != nil {
-		advised = strings.Split(names[1], ", ")
+var (
+	toIgnore = regexp.MustCompile(`cannot be compared, so a bug in it would pass: (.*?)\. -v says`)
+	toList   = regexp.MustCompile(`Service.Caches, as in "(.*?)"`)
+)
+
+func adviceOf(report *simtest.Report) (a advice) {
+	reasons := strings.Join(report.Reasons, "\n")
+	if names := toIgnore.FindStringSubmatch(reasons); names != nil {
+		a.ignored = strings.Split(names[1], ", ")
+	}
+	if pattern := toList.FindStringSubmatch(reasons); pattern != nil {
+		a.caches = pattern[1:]
+	}
+	return a
+}
+
+// wantNoBug returns the advice for a user who has listed nothing yet.
+func (d Draw) wantNoBug(t *testing.T, store Store, options simtest.Options) advice {
+	fixed := d.form(true)
+	report := fixed.explore(t, store, options)
+	advised := adviceOf(report)
+	if fixed.caches != nil {
+		fixed.caches = nil
+		advised = adviceOf(fixed.explore(t, store, options))
 	}
 	findings := report.CrashTable.Findings
 	if len(findings) > 0 && !findings[0].IsMinor {

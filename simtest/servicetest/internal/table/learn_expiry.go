@@ -78,16 +78,12 @@ func revokedSources(survey *observed.Observation) map[string]bool {
 	return sources
 }
 
-// isCacheOfRead reports whether a miss fills the keys of a source, and a read of the flow looks at
-// them. A counter of requests is written by a read too, but nothing is served from it.
+// isCacheOfRead reports whether a read of the flow is the first to write a source. A session that
+// each read prolongs was written before, by its login.
 func isCacheOfRead(source string, survey *observed.Observation) bool {
-	isLookup := func(c observed.Call) bool {
-		isOfRead := slices.ContainsFunc(survey.Reads, func(read observed.Step) bool { return read.IsDuring(c) })
-		return isOfRead && !c.IsDurable && (state.IsTarget(source, c.Target) || slices.ContainsFunc(c.Uses, func(use operation.Use) bool {
-			return state.MayBeObject(source, use.Object)
-		}))
-	}
-	return isFilledOnMiss(source, survey) && slices.ContainsFunc(survey.Calls, isLookup)
+	writesIt := func(use operation.Use) bool { return use.Writes && state.MayBeObject(source, use.Object) }
+	i := slices.IndexFunc(survey.Calls, func(c observed.Call) bool { return c.IsDurable && slices.ContainsFunc(c.Uses, writesIt) })
+	return i >= 0 && slices.ContainsFunc(survey.Reads, func(read observed.Step) bool { return read.IsDuring(survey.Calls[i]) })
 }
 
 // isFilledOnMiss reports whether a read of the flow writes a key, or a step does so after it has
