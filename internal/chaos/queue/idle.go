@@ -131,9 +131,8 @@ func (l *Load) MayBeOfJob(process string, step *history.Step) bool {
 // Label sets IsBackground of a command that has run.
 func (l *Load) Label(process string, step *history.Step) {
 	isPublished := step.Process == history.Publisher
-	isBesideJob := isPublished || (l.q.HasLife && l.q.Life.CountOf(step.Name) == 0)
 	switch {
-	case isBesideJob && l.q.Idle.couldMake(step.Changed): // any client of the queue may run its timers
+	case isPublished && l.q.Idle.couldMake(step.Changed): // any client of the queue may run its timers
 		step.IsBackground = true
 	case isPublished:
 		for _, source := range step.Sources() {

@@ -92,3 +92,17 @@ func TestWhatAClaimAddsForGoodMayBeTheServicesData(t *testing.T) {
 		}
 	}
 }
+
+func TestAWorkerThatTakesAJobWithItsFirstRequestIsReady(t *testing.T) {
+	d := describeRelayed(t, "add +Jobs, claim ~Jobs, call, end ~Jobs")
+	d.Life[0].Name = "update Jobs (holder)" // a request is named by its changes
+	var traffic Traffic
+	first := Poll{Name: "claim", Collection: "a store"}
+	traffic.Note(first, 0)
+	if traffic.IsPolling(d) {
+		t.Error("one request without an effect is taken for polling")
+	}
+	if traffic.NoteChange(first); !traffic.IsPolling(d) {
+		t.Error("a worker that has a job is not ready")
+	}
+}

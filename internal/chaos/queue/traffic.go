@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/chaos/history"
 )
 
 // Poll is a command that a worker may send again and again. The wait on a change stream has no
@@ -93,7 +95,8 @@ func (t *Traffic) has(matches func(Poll, repetition) bool) bool {
 // may send no second poll for a long time.
 func (t *Traffic) IsPolling(d *Description) bool {
 	return t.has(func(command Poll, seen repetition) bool {
-		hasJob := seen.changes > 0 && d.Life.CountOf(command.Name) > 0
+		isIt := func(step history.Step) bool { return cmp.Or(step.Request, step.Name) == command.Name }
+		hasJob := seen.changes > 0 && slices.ContainsFunc(d.Life, isIt)
 		return hasJob || seen.waits || seen.count > minPolls || (seen.count > 1 && (d.idle == nil || slices.Contains(d.idle, command)))
 	})
 }
