@@ -7,6 +7,7 @@ package bench
 import (
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
 )
 
@@ -38,11 +39,16 @@ func (b *Bench) pace() time.Duration {
 	if !q.HasLife {
 		handling = min(100*q.MaxSkip, slowHandler)
 	}
-	growth := silence / 5
-	switch {
+	growth, needsLeader := silence/5, true
+	switch kind, _ := b.trial.Load().Fault(); {
 	case b.isOver(last): // nothing can be late
-		growth = min(q.Lease/100, time.Second) + silence*3/2
+		growth = max(q.Takeover/4, min(q.Lease/100, time.Second)) + silence*3/2
 		handling = 0
+		needsLeader = false
+	case b.isUnattended(last) && last.injected >= last.active && (kind == faults.Crash || kind == faults.Freeze):
+		growth = max(q.Takeover/8, silence/2) // a control has measured when its next attempt comes
+		handling = 0
+		needsLeader = silence > q.Takeover/2
 	case b.isUnattended(last): // only its next attempt can be late
 		growth = min(q.Lease/100, time.Second) + silence/2
 		handling = 0
@@ -52,7 +58,7 @@ func (b *Bench) pace() time.Duration {
 	skip := min(limit, queue.MinSkip+max(growth, last.beat/3))
 	// A long skip costs idle workers their leases, such as a leader's. So it comes only while no
 	// handler can be running, and now and then a calm time follows in which they get them back.
-	if now-b.pacedAt > 2*q.MaxSkip && now-b.calmUntil > silence/2 && !b.isOver(last) {
+	if now-b.pacedAt > 2*q.MaxSkip && now-b.calmUntil > silence/2 && needsLeader {
 		b.calmDown()
 	}
 	b.pacedAt = now
