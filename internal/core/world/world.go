@@ -32,7 +32,7 @@ type Config struct {
 	Killed error
 }
 
-// Hooks observe a run, and must not change it. Each may be nil.
+// Hooks observe a run. They may end it early, but must not change its steps. Each may be nil.
 type Hooks struct {
 	BeforeStep func(step int)
 	// LastStep, unless it is zero, cuts the run off there, as the step limit does.

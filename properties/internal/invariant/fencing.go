@@ -262,7 +262,7 @@ func (f fencingChecker) checkHandOff(s *State, next *Attempt, event *journal.Eve
 		return
 	}
 	for _, a := range s.Attempts {
-		isBefore := a.ID != next.ID && a.Topic == next.Topic && a.Group == next.Group && a.StartedAt <= next.StartedAt
+		isBefore := a.ID != next.ID && a.Topic == next.Topic && a.Group == next.Group && (a.StartedAt <= next.StartedAt || s.jump > 0)
 		isUnlocked := len(f.unlocked[a.DeliveryID]) > 0 // by hand, which hides its lease
 		if isBefore && (isUnlocked || a.Gone || (s.Claimer(a.Token) == s.Author(event) && a.LockedUntil > s.earliest(next.StartedAt))) {
 			return
