@@ -163,5 +163,12 @@ func (b *Bench) isLooping(trial *rows.Trial) bool {
 	if q.HasLife {
 		limit = maxRepeats * (len(q.Life) + 1) * trial.Jobs()
 	}
-	return b.log.times().steps > limit || (trial.IsAlone && trace.Restarting() != "") || (trial.EndsAtRetry && trace.Retried() != nil)
+	refusals := 0 // of a reused key, after which nothing is judged
+	for _, step := range trace {
+		if step.ReusesKey {
+			refusals++
+		}
+	}
+	return b.log.times().steps > limit || refusals > 2*rows.MaxAttempts*trial.Jobs() ||
+		(trial.IsAlone && trace.Restarting() != "") || (trial.EndsAtRetry && trace.Retried() != nil)
 }

@@ -153,15 +153,12 @@ func (h harm) effect() effect {
 	o := h.origin
 	isCall := state.HostOf(o.Effect) != ""
 	stops := o.Place().Shape == outcome.Stops
-	hasFreshKey := slices.ContainsFunc(h.items, func(it *item) bool { return it.difference.HasFreshKey })
 	switch {
 	case o.Shape == outcome.Resent && !h.step.HasKey:
 		return repeatedRequest
-	case hasFreshKey && o.Shape == outcome.Races && o.Rival == itself: // another user has a key of their own
-		return rekeyedCall
 	case o.Shape == outcome.Races:
 		return overtaken
-	case hasFreshKey && !h.isLoss() && !h.needsNoFault():
+	case !h.isLoss() && !h.needsNoFault() && slices.ContainsFunc(h.items, func(it *item) bool { return it.difference.HasFreshKey }):
 		return rekeyedCall
 	case stops && h.followsClaim():
 		return claimedJob

@@ -45,6 +45,9 @@ func (t *tracer) nameContest(it *item) {
 	if it.difference.Anomaly == outcome.EffectOfLoser { // the check works, but comes too late
 		raced.effect = other
 	}
+	if it.difference.HasFreshKey && c.Rival == itself { // another user has a key of their own
+		raced.effect = rekeyedCall
+	}
 	it.classify(raced)
 	if c.Rival != scene.AnotherUser && c.Rival != itself {
 		return
