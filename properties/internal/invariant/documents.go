@@ -33,6 +33,7 @@ type Event struct {
 	hadTTL           bool          // when it was published
 	orderingKey      string
 	collected        bool // it is Gone by a collector
+	wasDeleted       bool // and then stored again
 	marked           bool // every scan finds it
 	delay, notBefore time.Duration
 	waitEnded        bool   // by an operator, in some group

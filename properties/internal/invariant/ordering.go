@@ -148,8 +148,8 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 				started.EventID, other.EventID, other.Group)
 		}
 	}
-	// An event whose Key was used again has the place of the delivery that the group still had.
-	if this != nil && (this.key == "" || o.createdAt[started.DeliveryID] > this.step) {
+	// An event that was stored again has the place of the delivery that the group still had.
+	if this != nil && ((this.key == "" && !this.wasDeleted) || o.createdAt[started.DeliveryID] > this.step) {
 		o.checkEarlierEvents(s, subscription, started, this)
 	}
 }

@@ -35,7 +35,8 @@ func (s *State) wrote(event *journal.Event, write *journal.Write) {
 
 func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 	stored := s.events[write.Key]
-	if stored != nil && stored.Gone { // its key is free again, and this is a new publication
+	wasDeleted := stored != nil && stored.Gone
+	if wasDeleted { // its key is free again, and this is a new publication
 		s.removeEvent(stored)
 		stored = nil
 	}
@@ -43,7 +44,7 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 		stored = &Event{
 			ID: write.Key, Topic: document.Text(write.Document, "topic"), Stored: event.Time,
 			visible: max(event.Time, s.jumpedTo), step: event.Step, Acknowledged: s.inTransaction[write.Key],
-			prefix: strings.TrimSuffix(write.Collection, ".events"), author: s.Author(event),
+			prefix: strings.TrimSuffix(write.Collection, ".events"), author: s.Author(event), wasDeleted: wasDeleted,
 		}
 		stored.Expires, _ = cmp.Or(document.Get(write.Document, "expiresAt"), document.Get(write.Document, "keptUntil")).(bson.DateTime)
 		headers, _ := document.Get(write.Document, "headers").(bson.D)
