@@ -85,7 +85,7 @@ func (l *Library) wrongAnswer(got *observed.Observation, s observed.Step, index 
 		d.Diff = told.beside(want, path)
 		add(d, path, isUnjudged(path))
 	}
-	// A repeat may rightly count no changed rows, but not charge an amount of 0. A flag, a word or a
+	// A repeat may rightly count no changed rows, but not name a price of 0. A flag, a word or a
 	// status beside that number would have told the client which it is.
 	isAmount := func(path string) bool {
 		return path != statusField && isNumber(want[path]) && isNumber(told[path]) && !(isBit(want[path]) && isBit(told[path]))
