@@ -272,7 +272,8 @@ func (b *Bench) listData() (history.Data, error) {
 		if r.IsCompared(record.Source) && (isTouched || q.Touches(record.RecordID)) {
 			data.Records = append(data.Records, record)
 		}
-		isOfRecovery := isTouched && record.IsElement && q.IsRelayed && !q.IsUsual(record.Source) && !d.ofHandlers[record.Source]
+		_, expires := record.Fields[stores.ExpiryField]
+		isOfRecovery := isTouched && q.IsRelayed && !q.IsUsual(record.Source) && (expires || (record.IsElement && !d.ofHandlers[record.Source]))
 		if isOfRecovery && !slices.Contains(data.OfRecovery, record.Source) {
 			data.OfRecovery = append(data.OfRecovery, record.Source)
 		}

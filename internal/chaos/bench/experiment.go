@@ -354,7 +354,11 @@ func (b *Bench) freeze(s *stage, p *player.Process, position faults.Position, po
 	p.Freeze()
 	r.Disturbing(func() {
 		defer s.thawed.set()
-		b.hold(s, 3*r.Lease()+2*s.queue.Takes+b.sweepTime(), s.rival.Done())
+		limit := 3*r.Lease() + 2*s.queue.Takes + b.sweepTime()
+		if b.Skips() { // with a sweep and a random backoff, it can take far longer than in the control
+			limit += 7 * s.queue.Takeover
+		}
+		b.hold(s, limit, s.rival.Done())
 		p.Remark("is thawed")
 		p.Thaw()
 	})

@@ -152,6 +152,10 @@ func TestAPassNeedsARunInWhichEachGuaranteeWasAtStake(t *testing.T) {
 	e.with(crash, runOf(recovered, job(""), paid))
 	frozen.HasRival = true
 	wantGaps("all at stake")
+	atEnd := runOf("a claim, a pay, a fault, a end", job(""), paid)
+	e.with(rows.Trial{Name: rows.HeartbeatStall, Experiment: freeze.Experiment}, atEnd)
+	wantGaps("no takeover before the end", Fencing)
+	atEnd.HasRival = true
 	e.with(rows.Trial{Name: "missed"}, &history.Run{Unreached: "its command was not sent again"})
 	wantGaps("a fault is missing", "missed")
 	if err := e.Known.Add("unchecked missed"); err != nil {

@@ -59,7 +59,8 @@ func (e *Evidence) gaps(v *Verdict) []Gap {
 	isInterrupted := slices.ContainsFunc(e.Gaps, func(gap Gap) bool { return gap.IsFinal })
 	for _, g := range v.Guarantees {
 		isExempt := e.IsPartial || (g.Name == Fencing && e.IsAlone)
-		if g.Runs == 0 && g.Finding == nil && isChecked && !isExempt && !isInterrupted {
+		lacksRun := g.Runs == 0 || (g.Name == Fencing && e.lacksRivalAtEnd())
+		if lacksRun && g.Finding == nil && isChecked && !isExempt && !isInterrupted {
 			add(Gap{Name: g.Name, Why: whyNotAtStake[g.Name]})
 		}
 	}
@@ -75,6 +76,13 @@ func (e *Evidence) gaps(v *Verdict) []Gap {
 		add(Gap{Name: "faults", Why: "no run has had its fault", IsFinal: true})
 	}
 	return all
+}
+
+// lacksRivalAtEnd reports whether nobody has taken the job of a worker that was frozen before its
+// end. Earlier freezes say nothing of that write, since a worker may notice its loss in between.
+func (e *Evidence) lacksRivalAtEnd() bool {
+	run := e.runOf(rows.HeartbeatStall)
+	return run != nil && !e.Queue.IsProtocol() && e.Queue.Finish != "" && !run.HasRival
 }
 
 // gapsOfJob asks whether the job of the reference is one that succeeds, and that stands for others.

@@ -21,6 +21,9 @@ import (
 
 const redisPrefix = "redis:"
 
+// ExpiryField is that of a string or a hash with a TTL.
+const ExpiryField = "(expiry)"
+
 type redisKey struct{ db, name string }
 
 func (k redisKey) String() string {
@@ -90,7 +93,7 @@ func recordsOf(key redisKey, reply resp.Value) (records []history.Record) {
 			r.Fields[fieldOf(pair[0])] = jsonOf(pair[1])
 		}
 		if element == "" && expiry > 0 {
-			r.Fields["(expiry)"] = jsonOf(time.UnixMilli(expiry).UTC().Format(time.RFC3339Nano))
+			r.Fields[ExpiryField] = jsonOf(time.UnixMilli(expiry).UTC().Format(time.RFC3339Nano))
 			commands = append(commands, []string{"PEXPIREAT", name, fmt.Sprint(expiry)})
 		}
 		r.Stored = encode("SELECT", key.db)
