@@ -102,6 +102,9 @@ func (s *stage) label(p *player.Process, step *history.Step) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.load.Label(keyOf(p), step)
+	if step.IsBackground && step.Changes && s.queue.IsClaim(step.Name) { // it has gone on to a recurring job
+		delete(s.failsAgain, p)
+	}
 	s.isFutile[step.Name] = s.isFutile[step.Name] || (s.victim != nil && step.Fails)
 }
 

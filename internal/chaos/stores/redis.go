@@ -26,6 +26,8 @@ import (
 type redisKind struct {
 	folder
 	program string
+	// scripts has the text of each that any of the servers has got, by its checksum.
+	scripts sync.Map
 }
 
 // Redis returns the Kind of the installed Redis or Valkey.

@@ -82,6 +82,7 @@ func (c *redisClient) isPush(message []byte) bool {
 func (c *redisClient) serve(command []string) bool {
 	name := strings.ToUpper(command[0])
 	command[0] = name
+	c.server.kind.shareScript(command)
 	timeout, blocks := resp.Timeout(command)
 	switch {
 	case resp.Subscribes(command):
@@ -124,13 +125,29 @@ func (c *redisClient) newRequest(signature string, exchange func() []byte) *Requ
 	return r
 }
 
+// shareScript notes the text of a script, or puts it in place of its checksum. A server that has
+// run for a while knows each script, and a new one would turn a frozen worker's late call down.
+func (k *redisKind) shareScript(command []string) {
+	switch name := command[0]; {
+	case len(command) < 3:
+	case name == "EVAL" || name == "EVAL_RO":
+		k.scripts.Store(checksumOf(command[1]), command[1])
+	case strings.HasPrefix(name, "EVALSHA"):
+		if text, ok := k.scripts.Load(strings.ToLower(command[1])); ok {
+			command[0], command[1] = strings.Replace(name, "SHA", "", 1), text.(string)
+		}
+	}
+}
+
+func checksumOf(script string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(script))) }
+
 // commandSignature is the same for a script and for its checksum.
 func commandSignature(command []string) string {
 	name, arguments := command[0], command[1:]
 	if strings.HasPrefix(name, "EVAL") && len(arguments) > 1 {
 		sum := strings.ToLower(arguments[0])
 		if !strings.HasPrefix(name, "EVALSHA") {
-			sum = fmt.Sprintf("%x", sha1.Sum([]byte(arguments[0])))
+			sum = checksumOf(arguments[0])
 		}
 		name = fmt.Sprintf("script %.6s", sum)
 		if arguments[1] == "0" { // it has no key

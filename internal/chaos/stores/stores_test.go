@@ -187,6 +187,15 @@ func TestTheTakeoverOfAStreamsEntryIsAChange(t *testing.T) {
 	r.wantRestored(t, before)
 }
 
+func TestANewRedisKnowsTheScriptsOfTheOthers(t *testing.T) {
+	kind, first := open(t, Redis)
+	const script = "return{KEYS[1]}"
+	first.redisClient(t)("EVAL " + script + " 1 a")
+	if got := start(t, kind).redisClient(t)("EVALSHA " + checksumOf(script) + " 1 b"); got != "b" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestRedisAnswersBeforeItHangsUp(t *testing.T) {
 	_, r := open(t, Redis)
 	conn := must(net.Dial("tcp", r.address))
