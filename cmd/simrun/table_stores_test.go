@@ -89,8 +89,8 @@ func TestAWorkerCannotReachTheDefaultPortOfItsStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer own.Close()
-		out := wantTable(t, exitUsage, "bash -c ': > /dev/tcp/127.0.0.1/"+port+"'; sleep 100", flag, "STORE_URL", "--publisher", "true")
-		wantParts(t, out, ":"+port+", which may hold your data, so that was refused", "STORE_URL")
+		out := wantTable(t, exitViolated, "bash -c ': > /dev/tcp/127.0.0.1/"+port+"'; sleep 100", flag, "STORE_URL", "--publisher", "true")
+		wantParts(t, out, ":"+port+", which may hold your data, so that was refused", "STORE_URL", "INCONCLUSIVE")
 		if err := own.SetDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
 			t.Fatal(err)
 		}
