@@ -45,7 +45,8 @@ func (u Unchecked) warnings() (reasons []string) {
 	}
 	if len(others) > 0 {
 		reasons = append(reasons, "this data cannot be compared, so a bug in it would pass: "+strings.Join(firstOf(others, NamesInLine, "names"), ", ")+
-			". -v says why. If it does not matter, add a line \"ignore NAME\" to the test's approved file")
+			". -v says why. If it does not matter, add a line \"ignore NAME\" to the test's approved file. "+
+			"A Redis key that is a cache belongs in Service.Caches instead, since an ignored one may be stale")
 	}
 	if len(caches) > 0 {
 		reasons = append(reasons, fmt.Sprintf("these keys cannot be compared, and a read fills them, so a stale cache would pass: %s. "+

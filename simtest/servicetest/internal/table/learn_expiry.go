@@ -81,16 +81,13 @@ func revokedSources(survey *observed.Observation) map[string]bool {
 // isCacheOfRead reports whether a read of the flow is the first to write a source. A session that
 // each read prolongs was written before, by its login.
 func isCacheOfRead(source string, survey *observed.Observation) bool {
-	writesIt := func(use operation.Use) bool { return use.Writes && state.MayBeObject(source, use.Object) }
-	i := slices.IndexFunc(survey.Calls, func(c observed.Call) bool { return c.IsDurable && slices.ContainsFunc(c.Uses, writesIt) })
+	i := slices.IndexFunc(survey.Calls, func(c observed.Call) bool { return hasWritten(c, source) })
 	return i >= 0 && slices.ContainsFunc(survey.Reads, func(read observed.Step) bool { return read.IsDuring(survey.Calls[i]) })
 }
 
 // isFilledOnMiss reports whether a read of the flow writes a key, or a step does so after it has
 // looked first there and then elsewhere.
 func isFilledOnMiss(source string, survey *observed.Observation) bool {
-	// A script has no target, but its store says what it has written.
-	writesIt := func(use operation.Use) bool { return use.Writes && state.MayBeObject(source, use.Object) }
 	for _, request := range slices.Concat(survey.Steps, survey.Reads) {
 		hasMissed, hasLoaded := false, request.Place.IsRead()
 		for _, c := range survey.Calls {
@@ -99,7 +96,7 @@ func isFilledOnMiss(source string, survey *observed.Observation) bool {
 			}
 			isOwn := state.IsTarget(source, c.Target)
 			switch {
-			case isOwn && c.IsDurable && hasLoaded, request.Place.IsRead() && c.IsDurable && slices.ContainsFunc(c.Uses, writesIt):
+			case isOwn && c.IsDurable && hasLoaded, request.Place.IsRead() && hasWritten(c, source):
 				return true
 			case isOwn && c.IsRead():
 				hasMissed = true
@@ -109,4 +106,10 @@ func isFilledOnMiss(source string, survey *observed.Observation) bool {
 		}
 	}
 	return false
+}
+
+// hasWritten reports whether the store says that a call has written a source. A script has no
+// target that would show it.
+func hasWritten(c observed.Call, source string) bool {
+	return c.IsDurable && slices.ContainsFunc(c.Uses, func(use operation.Use) bool { return use.Writes && state.MayBeObject(source, use.Object) })
 }
