@@ -119,8 +119,54 @@ func TestListedCacheHidesNoStaleRead(t *testing.T) {
 }
 
 func TestACacheIsNotAdvisedToBeIgnored(t *testing.T) {
-	reasons := wantStatus(t, failedCalls, pricing(false, true), simtest.PassedInPart)
-	if mustContain(t, reasons, `Service.Caches, as in "cached"`); strings.Contains(reasons, "ignore") {
+	writesThrough := flowing{
+		serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
+			if path == "/raise" {
+				if err := db.Set(ctx, "price", 25, 0).Err(); err != nil {
+					return "", err
+				}
+				return "", db.Set(ctx, "cached", 25, 30*time.Minute).Err()
+			}
+			price, err := db.Get(ctx, "cached").Result()
+			if errors.Is(err, redis.Nil) {
+				price, err = db.Get(ctx, "price").Result()
+			}
+			return `{"price": ` + price + `}`, err
+		},
+		flow: func(ask asker) error {
+			_, raised := ask("PUT", "/raise")
+			_, read := ask("GET", "/price")
+			return errors.Join(raised, read)
+		},
+	}.open
+	for _, open := range []opener{pricing(false, true), pricing(true, true), writesThrough} {
+		reasons := wantStatus(t, failedCalls, open, simtest.PassedInPart)
+		if mustContain(t, reasons, `"cached". List them in Service.Caches`); strings.Contains(reasons, "ignore") {
+			t.Errorf("the reasons are %s", reasons)
+		}
+	}
+}
+
+func TestASessionThatAReadProlongsIsNotAdvisedAsACache(t *testing.T) {
+	open := flowing{
+		serve: func(ctx context.Context, db *redis.Client, path string) (string, error) {
+			if path == "/login" {
+				return "", db.Set(ctx, "session", "ada", 30*time.Minute).Err()
+			}
+			user, err := db.GetEx(ctx, "session", 30*time.Minute).Result()
+			if errors.Is(err, redis.Nil) {
+				return `{"user": "guest"}`, nil
+			}
+			return `{"user": "` + user + `"}`, err
+		},
+		flow: func(ask asker) error {
+			_, login := ask("POST", "/login")
+			_, read := ask("GET", "/me")
+			return errors.Join(login, read)
+		},
+	}.open
+	reasons := wantStatus(t, failedCalls, open, simtest.PassedInPart)
+	if mustContain(t, reasons, "would pass: redis:session."); strings.Contains(reasons, "gets along") {
 		t.Errorf("the reasons are %s", reasons)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -20,8 +21,8 @@ type Unchecked struct {
 	// Uncompared names the data that no run compares, although the user has not ignored it.
 	// The test then passes only in part.
 	Uncompared []string
-	// Caches has the keys that a read fills.
-	Caches []string
+	// Caches has the pattern of the keys, for each such name that the program can do without.
+	Caches map[string]string
 	// Races counts those that were left out, wholly or in part.
 	Races int
 	// Untried names the races that can happen, and have had no run. The test then passes only in
@@ -37,8 +38,8 @@ type Unchecked struct {
 func (u Unchecked) warnings() (reasons []string) {
 	var caches, others []string
 	for _, name := range u.Uncompared {
-		if slices.Contains(u.Caches, name) {
-			caches = append(caches, name)
+		if pattern, isCache := u.Caches[name]; isCache {
+			caches = append(caches, strconv.Quote(pattern))
 		} else {
 			others = append(others, name)
 		}
@@ -49,9 +50,8 @@ func (u Unchecked) warnings() (reasons []string) {
 			"A Redis key that is a cache belongs in Service.Caches instead, since an ignored one may be stale")
 	}
 	if len(caches) > 0 {
-		reasons = append(reasons, fmt.Sprintf("these keys cannot be compared, and a read fills them, so a stale cache would pass: %s. "+
-			"List them in Service.Caches, as in %q, which checks that the answers are the same without them",
-			strings.Join(firstOf(caches, NamesInLine, "keys"), ", "), strings.TrimPrefix(caches[0], "redis:")))
+		reasons = append(reasons, "these keys cannot be compared, and the flow gets along without them, so a stale cache would pass: "+
+			strings.Join(firstOf(caches, NamesInLine, "keys"), ", ")+". List them in Service.Caches, which checks that the answers are the same without them")
 	}
 	if len(u.Untried) > 0 {
 		reasons = append(reasons, "these races were not tried, so a bug in one would pass: "+strings.Join(firstOf(u.Untried, NamesInLine/2, "races"), "; ")+

@@ -241,7 +241,7 @@ func (a application) routes(client Client) http.Handler {
 		}
 	})
 	mux.HandleFunc("GET /thing", func(out http.ResponseWriter, _ *http.Request) {
-		value, err := a.bug.read(&call{Client: client, thing: keys[a.Keys][1]})
+		value, err := a.bug.read(&call{Client: client, draw: a.Draw, thing: keys[a.Keys][1]})
 		if err != nil {
 			out.WriteHeader(http.StatusInternalServerError)
 		}
@@ -275,8 +275,12 @@ func (a application) setUp(client Client, out http.ResponseWriter) error {
 		writes = append(writes, Write{Table: Things, Key: keys[a.Keys][1], Value: a.bug.stock})
 	}
 	if store, ok := client.(Expiring); ok && a.bug.hasTokens && a.Login == withCookie { // another user has logged in
-		ttl, _ := time.ParseDuration(a.Expiry) // it is our own constant
-		if err := store.Keep(Tokens, rand.Text(), "bob", ttl); err != nil {
+		if err := store.Keep(Tokens, rand.Text(), "bob", a.ttl()); err != nil {
+			return err
+		}
+	}
+	if a.bug.read != nil && a.Fill != onMiss {
+		if err := client.(Expiring).Keep(Cache, keys[a.Keys][1], a.bug.stock, a.ttl()); err != nil {
 			return err
 		}
 	}

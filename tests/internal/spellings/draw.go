@@ -6,13 +6,14 @@ package spellings
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"pgregory.net/rapid"
 )
 
 // Draw is one application, which has a faulty and a fixed form.
 type Draw struct {
-	Bug, Store, Refusal, Body, Fields, Keys, Login, Extra, Name, Flags, Expiry string
+	Bug, Store, Refusal, Body, Fields, Keys, Login, Extra, Name, Flags, Expiry, Fill string
 }
 
 // The ways of refusing a request. A client retries the status 409, unless that is final.
@@ -54,8 +55,11 @@ const plainName, logName, cacheName = "uploads", "history", "cache"
 // How the file of an upload is opened.
 const truncating, updating, appending = "truncate", "read-write", "append"
 
-// How long a session lasts.
+// How long a session lasts, or a key that is put into the cache.
 const aDay, anHour, minutes = "24h", "1h", "15m"
+
+// What puts a value into the cache: only a miss, Setup and a miss, or Setup and each write.
+const onMiss, warmed, writtenThrough = "on-miss", "warmed", "written-through"
 
 // dimensions has the values of each field of a Draw.
 func dimensions(stores []string) [][]string {
@@ -75,16 +79,22 @@ func dimensions(stores []string) [][]string {
 		{plainName, logName, cacheName},
 		{truncating, updating, appending},
 		{aDay, anHour, minutes},
+		{onMiss, warmed, writtenThrough},
 	}
 }
 
 func (d Draw) values() []string {
-	return []string{d.Bug, d.Store, d.Refusal, d.Body, d.Fields, d.Keys, d.Login, d.Extra, d.Name, d.Flags, d.Expiry}
+	return []string{d.Bug, d.Store, d.Refusal, d.Body, d.Fields, d.Keys, d.Login, d.Extra, d.Name, d.Flags, d.Expiry, d.Fill}
 }
 
 func (d Draw) bug() bug {
 	all := allBugs()
 	return all[slices.IndexFunc(all, func(b bug) bool { return b.name == d.Bug })]
+}
+
+func (d Draw) ttl() time.Duration {
+	ttl, _ := time.ParseDuration(d.Expiry) // it is our own constant
+	return ttl
 }
 
 func (d Draw) String() string { return strings.Join(d.values(), ",") }
@@ -96,7 +106,7 @@ func generator(stores []string) *rapid.Generator[Draw] {
 			// SampledFrom would prefer the first values.
 			v = append(v, rapid.Permutation(values).Draw(t, "value")[0])
 		}
-		return Draw{v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7], v[8], v[9], v[10]}
+		return Draw{v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7], v[8], v[9], v[10], v[11]}
 	}).Filter(Draw.isPossible)
 }
 

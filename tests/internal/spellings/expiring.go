@@ -30,7 +30,7 @@ var bugsOfExpiry = []bug{
 	},
 	{
 		name: "stale-cache", thing: "item", stock: "2000", serve: raisePrice, read: readPrice, stores: []string{"redis"},
-		finding: regexp.MustCompile(`gets another answer without the cache`), class: toldSuccess, call: "store.Delete(Cache",
+		finding: regexp.MustCompile(`gets another answer without the cache`), class: toldSuccess, call: "(Cache, c.thing",
 	},
 }
 
@@ -39,8 +39,7 @@ func logInOrOut(c *call) error {
 	if c.event == "login" {
 		token := rand.Text()
 		http.SetCookie(c.out, &http.Cookie{Name: "token", Value: token})
-		ttl, _ := time.ParseDuration(c.draw.Expiry) // it is our own constant
-		return store.Keep(Tokens, token, c.user, ttl)
+		return store.Keep(Tokens, token, c.user, c.draw.ttl())
 	}
 	cookie, err := c.request.Cookie("token")
 	if errors.Is(err, http.ErrNoCookie) {
@@ -57,10 +56,24 @@ func raisePrice(c *call) error {
 	if _, err := c.Commit(Write{Table: Things, Key: c.thing, Value: "2500"}); err != nil {
 		return err
 	}
-	if err := store.Delete(Cache, c.thing); c.isFixed {
+	var err error
+	if c.draw.Fill == writtenThrough {
+		err = store.Keep(Cache, c.thing, "2500", c.draw.ttl())
+	} else {
+		err = store.Delete(Cache, c.thing)
+	}
+	if c.isFixed {
 		return err
 	}
 	return nil
 }
 
-func readPrice(c *call) (string, error) { return c.Client.(Expiring).ReadThrough(Things, c.thing) }
+func readPrice(c *call) (string, error) {
+	if c.draw.Fill != writtenThrough {
+		return c.Client.(Expiring).ReadThrough(Things, c.thing)
+	}
+	if price, err := c.Read(Cache, c.thing); price != "" || err != nil {
+		return price, err
+	}
+	return c.Read(Things, c.thing)
+}

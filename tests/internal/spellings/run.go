@@ -114,7 +114,7 @@ type advice struct{ ignored, caches []string }
 
 var (
 	toIgnore = regexp.MustCompile(`cannot be compared, so a bug in it would pass: (.*?)\. -v says`)
-	toList   = regexp.MustCompile(`Service.Caches, as in "(.*?)"`)
+	toList   = regexp.MustCompile(`a stale cache would pass: "(.*?)"`)
 )
 
 func adviceOf(report *simtest.Report) (a advice) {

@@ -90,9 +90,9 @@ func (l *Library) AreToldAlike(a, b observed.Step) bool {
 	return a.Route == b.Route && l.replyOf(a, Control{}).isLike(l.replyOf(b, Control{}))
 }
 
-// KnowsReplies reports whether each answer of a race is like one that the whole flow gets.
-func (l *Library) KnowsReplies(race *observed.Race, flow *observed.Observation) bool {
-	for _, s := range race.Requests() {
+// KnowsReplies reports whether each answer is like one that the whole flow gets.
+func (l *Library) KnowsReplies(requests []observed.Step, flow *observed.Observation) bool {
+	for _, s := range requests {
 		isAlike := func(usual observed.Step) bool { return l.AreToldAlike(usual, s) }
 		if !slices.ContainsFunc(slices.Concat(flow.Steps, flow.Reads), isAlike) {
 			return false

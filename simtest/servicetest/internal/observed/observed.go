@@ -127,7 +127,7 @@ type Race struct {
 }
 
 // Requests has Held and Rival.
-func (r *Race) Requests() [2]Step { return [2]Step{r.Held, r.Rival} }
+func (r *Race) Requests() []Step { return []Step{r.Held, r.Rival} }
 
 // InOrder returns the two by the times of their answers.
 func (r *Race) InOrder() (first, second Step) {

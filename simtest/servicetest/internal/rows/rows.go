@@ -221,14 +221,21 @@ func (w Workload) WarmCache() scene.Scene {
 
 // coldCache relies on the rule that a cache may lose its keys at any time.
 func (w Workload) coldCache() Entry {
-	evict := scene.Action{Kind: scene.Evict}
-	actions := scene.Actions{evict}
-	for _, send := range w.WarmCache().Actions {
-		actions = append(actions, send, evict)
-	}
-	e := entry("cold-cache", "with a cold cache", w.Scene(actions))
+	e := entry("cold-cache", "with a cold cache", w.evicting(w.WarmCache().Actions))
 	e.References.Replies = WithCaches
 	return e
+}
+
+// WithoutCaches returns the scene of the steps in their order, in which each request misses.
+func (w Workload) WithoutCaches() scene.Scene { return w.evicting(inSequence(w.steps())) }
+
+func (w Workload) evicting(sends scene.Actions) scene.Scene {
+	evict := scene.Action{Kind: scene.Evict}
+	actions := scene.Actions{evict}
+	for _, send := range sends {
+		actions = append(actions, send, evict)
+	}
+	return w.Scene(actions)
 }
 
 // Grammar has no fields for a flow, whose scenes repeat each step.

@@ -98,6 +98,9 @@ func (l *learner) playReferences() error {
 	if err := l.learnTimed(slow.Observation); err != nil {
 		return err
 	}
+	if err := l.learnCaches(slow.Observation); err != nil {
+		return err
+	}
 	l.describe()
 	l.describeClient(slow.Observation)
 	l.say(l.unchecked.Versions...)

@@ -6,6 +6,7 @@ package table
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/outcome"
@@ -42,9 +43,6 @@ func (l *learner) learnExpiry(survey *probe) {
 		return o.outlives[source] || isFilledOnMiss(source, survey.Observation)
 	})
 	for source, outlives := range o.outlives {
-		if isCacheOfRead(source, survey.Observation) {
-			l.unchecked.Caches = append(l.unchecked.Caches, source)
-		}
 		remains := slices.ContainsFunc(survey.State.Records, func(r state.Record) bool { return r.Source == source && r.TTL > 0 })
 		switch {
 		case outlives && isFilledOnMiss(source, survey.Observation):
@@ -78,11 +76,43 @@ func revokedSources(survey *observed.Observation) map[string]bool {
 	return sources
 }
 
-// isCacheOfRead reports whether a read of the flow is the first to write a source. A session that
-// each read prolongs was written before, by its login.
-func isCacheOfRead(source string, survey *observed.Observation) bool {
-	i := slices.IndexFunc(survey.Calls, func(c observed.Call) bool { return hasWritten(c, source) })
-	return i >= 0 && slices.ContainsFunc(survey.Reads, func(read observed.Step) bool { return read.IsDuring(survey.Calls[i]) })
+// learnCaches plays the flow without each kind of uncompared keys that a read looks at. If it gets
+// along, they are a cache: to ignore them would hide a stale answer. Without its session it does
+// not get along.
+func (l *learner) learnCaches(survey *observed.Observation) error {
+	l.unchecked.Caches = map[string]string{}
+	for _, source := range slices.Sorted(maps.Keys(l.omitted.outlives)) {
+		if l.usual() == nil || l.omitted.outlives[source] || !isUsedByRead(source, survey) {
+			continue
+		}
+		_, pattern, _ := strings.Cut(source, ":")
+		v := plain
+		v.records.Calls = true
+		v.caches = []string{pattern}
+		cold, err := l.probeOnce(l.workload.WithoutCaches(), v)
+		if err != nil {
+			return err
+		}
+		if l.getsAlong(cold.Observation, source) {
+			l.unchecked.Caches[l.omitted.nameOf(source)] = pattern
+		}
+	}
+	return nil
+}
+
+// getsAlong takes a run without the keys of a source. If a miss fills them, other answers only show
+// that the usual ones are stale.
+func (l *learner) getsAlong(cold *observed.Observation, source string) bool {
+	usual := l.usual().Plain
+	return cold.IsComplete() && cold.Flow == nil && cold.HasAnswersOf(usual) &&
+		(isFilledOnMiss(source, cold) || l.Library.KnowsReplies(slices.Concat(cold.Sent(), cold.Reads), usual))
+}
+
+func isUsedByRead(source string, survey *observed.Observation) bool {
+	return slices.ContainsFunc(survey.Calls, func(c observed.Call) bool {
+		return slices.ContainsFunc(c.Uses, func(use operation.Use) bool { return state.MayBeObject(source, use.Object) }) &&
+			slices.ContainsFunc(survey.Reads, func(read observed.Step) bool { return read.IsDuring(c) })
+	})
 }
 
 // isFilledOnMiss reports whether a read of the flow writes a key, or a step does so after it has

@@ -171,7 +171,7 @@ func (l *learner) learnFurther(race *furtherRace, met *rows.Race) (err error) {
 // a record or gets an answer that no other reference has.
 func (l *learner) fillLibrary(race *furtherRace, ordersOf func([]variation) ([]order, error)) (err error) {
 	needsForm := slices.ContainsFunc(l.orders, func(o order) bool {
-		return !l.Library.Knows(o.Plain.State) || (o.Plain.Race != nil && !l.Library.KnowsReplies(o.Plain.Race, l.usual().Plain))
+		return !l.Library.Knows(o.Plain.State) || (o.Plain.Race != nil && !l.Library.KnowsReplies(o.Plain.Race.Requests(), l.usual().Plain))
 	})
 	if needsForm {
 		l.orders, err = ordersOf(l.toleratedVariations())

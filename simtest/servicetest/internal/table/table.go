@@ -122,6 +122,7 @@ func (t *Table) build(w *simtest.World) error {
 	run := w.CrashTable(t.subject(test, workload))
 	if t.probe != nil {
 		t.probe.listRefusals = w.Stores().Refusals
+		test.App.Caches = slices.Concat(test.App.Caches, t.probe.caches)
 		play(w, run, test.App.AsReference(), t.probe.scene, t.probe.options(t, run))
 		return nil
 	}

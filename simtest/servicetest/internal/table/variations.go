@@ -35,6 +35,8 @@ type variation struct {
 	usualReplies history.Replies
 	// goesOn lets the flow continue after a race.
 	goesOn bool
+	// caches has further patterns of keys that its scene may evict.
+	caches []string
 }
 
 var plain = varied(outcome.Plain, 1, 1)
