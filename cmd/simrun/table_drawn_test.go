@@ -68,6 +68,7 @@ func TestDrawnWorkersAndTheirTwinsGetTheirVerdicts(t *testing.T) {
 		{"key-after-failure", "error=backoff", "lose-reply"},
 		{"swallows-error", "lock=in-job takeover=sweeper sweep=1m error=lease lease=5m recurring=no timer=no", "handler-error"},
 		{"adds-to-total", "write=guarded-total timer=same-document", "crash after update shop/stats"},
+		{"writes-behind", "metrics=flushed write=upsert end=mark lock=in-job", "crash after update shop/jobs"},
 		{"always-fails", "limit=yes count=in-claim", "crash-before-handler"},
 	} {
 		t.Run(c.bug, func(t *testing.T) {

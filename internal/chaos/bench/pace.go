@@ -54,6 +54,9 @@ func (b *Bench) pace() time.Duration {
 		handling = 0
 	case q.NeedsSmallSkips && silence < handling:
 		growth = silence / 100
+	case q.HasRenewals && last.isHeld: // the job depends on its own lease, and on no idle worker's
+		handling = 0
+		needsLeader = silence > q.Takes
 	}
 	skip := min(limit, queue.MinSkip+max(growth, last.beat/3))
 	// A long skip costs idle workers their leases, such as a leader's. So it comes only while no

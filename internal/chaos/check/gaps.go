@@ -132,6 +132,10 @@ func (e *Evidence) gapsOfData() (all []Gap) {
 			add("both a job and idle workers write it", want.sharedWithIdle()...)
 		}
 	}
+	for _, source := range e.Queue.Statistics {
+		all = append(all, Gap{Name: source, Why: fmt.Sprintf("a timer writes it after a job, even after one that fails, so a crash loses it. "+
+			"If that is your data, write it before the job's end. If it is statistics, give --ignore %q", source)})
+	}
 	for _, result := range e.Results {
 		add("it is too large, or no two runs have the same events", result.Run.Data.Unlisted...)
 		for _, source := range e.Queue.Tallies {

@@ -29,6 +29,8 @@ type Description struct {
 	Life    history.Trace
 	HasLife bool
 	Takes   time.Duration
+	// HasRenewals says that one of those steps keeps renewing the job's lease.
+	HasRenewals bool
 	// Lease is the time that a foreign queue takes to hand a dead worker's job to another. It is an
 	// assumption until HasLease is set. Takeover is what a run has measured, or zero.
 	Lease, Takeover time.Duration
@@ -45,6 +47,8 @@ type Description struct {
 	// Tallies has the sources to which a claim adds for good, and that the user has not placed. No
 	// control can tell a log of attempts from the service's data there.
 	Tallies []string
+	// Statistics has the sources that a timer writes after each job. See statistics.go.
+	Statistics []string
 
 	// Claims has the writes with which a worker takes a job. It is empty for workers that claim
 	// nothing, such as the relay of an outbox.
@@ -129,7 +133,7 @@ func (d *Description) IsPublished(collection string) bool { return d.published[c
 // attempts.
 func (d *Description) IsLeftOut(collection string) bool {
 	entries, isGiven := d.Given.Bookkeeping()
-	if d.structures[collection] && (!isGiven || slices.Contains(entries, collection)) {
+	if slices.Contains(d.Statistics, collection) || (d.structures[collection] && (!isGiven || slices.Contains(entries, collection))) {
 		return true
 	}
 	return collection != d.Jobs && !d.published[collection] && (d.Given.isNamed(collection) || slices.Contains(entries, collection))

@@ -159,11 +159,12 @@ func (l *Load) Label(process string, step *history.Step) {
 	}
 }
 
-// isIgnored holds for a collection that the user ignores, and for a step that keeps changing only
-// ignored fields. A job's own collection stays visible.
+// isIgnored holds for statistics, for a collection that the user ignores, and for a step that keeps
+// changing only ignored fields. A job's own collection stays visible.
 func (l *Load) isIgnored(step *history.Step) bool {
 	sources := step.Sources()
-	if len(sources) > 0 && !slices.ContainsFunc(sources, func(source string) bool { return !l.ignored.Has(source) }) {
+	counts := func(source string) bool { return !l.ignored.Has(source) && !slices.Contains(l.q.Statistics, source) }
+	if len(sources) > 0 && !slices.ContainsFunc(sources, counts) {
 		return !l.sources[step.Collection] && !l.q.Has(step.Collection)
 	}
 	isCompared := func(c history.Change) bool {

@@ -47,6 +47,7 @@ func (d Description) WithLife(runs []*history.Run, isOfProtocol func(collection 
 	d.Attempts = counter.Started
 	d.learnFields()
 	d.learnMarks(runs)
+	d.HasRenewals = slices.ContainsFunc(d.Life, func(step history.Step) bool { return d.Renews(&step) && d.Life.CountOf(step.Name) > 1 })
 	d.Takes = 0
 	for _, run := range runs {
 		d.Watches = d.Watches || run.Watches

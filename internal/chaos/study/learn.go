@@ -5,12 +5,14 @@ package study
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fencepost-sim/fencepost/internal/chaos/check"
 	"github.com/fencepost-sim/fencepost/internal/chaos/history"
+	"github.com/fencepost-sim/fencepost/internal/chaos/queue"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rig"
 	"github.com/fencepost-sim/fencepost/internal/chaos/rows"
 )
@@ -36,6 +38,7 @@ func (s *Study) learn() (*history.Run, error) {
 	// A consumer of a change stream would see how a bench undoes a trial, or resume before it.
 	s.pool.isSingleUse.Store(s.queue().OnlyWatches())
 	s.options.Status("running a job without faults")
+	idle := s.queue()
 	runs, err := s.firstSamples()
 	if err != nil {
 		return nil, err
@@ -56,9 +59,34 @@ func (s *Study) learn() (*history.Run, error) {
 	if err != nil {
 		return nil, err
 	}
+	if hasLearned, err := s.learnStatistics(idle, runs); err != nil {
+		return nil, err
+	} else if hasLearned {
+		return s.learn()
+	}
 	s.References[1] = want
 	s.Profile.IsOneJobDone = want.IsComplete
 	return runs[0], nil
+}
+
+// learnStatistics reports whether some steps of the runs belong to no job. The description is then
+// again that of idle workers, with the statistics.
+func (s *Study) learnStatistics(idle *queue.Description, runs []*history.Run) (bool, error) {
+	q := s.queue()
+	i := slices.IndexFunc(runs, func(run *history.Run) bool { return len(q.WrittenLate(run)) > 0 })
+	control := rows.Named(rows.Plan(q, s.options.Workers), rows.ErrorEveryTime)
+	if i < 0 || q.IsProtocol() || control.Absent != "" || len(q.Statistics)+len(s.Gaps) > 0 {
+		return false, nil
+	}
+	round, err := s.pool.try(control)
+	if err != nil {
+		return false, err
+	}
+	learned := idle.WithStatistics(q.WrittenLate(runs[i]), &round.Run)
+	if len(learned.Statistics) > 0 {
+		s.Profile.SetQueue(learned)
+	}
+	return len(learned.Statistics) > 0, nil
 }
 
 // firstSamples runs one job, and learns its life. Long skips stretch a handler that sleeps many

@@ -37,7 +37,7 @@ var dimensions = map[string][]string{
 	// Its neighbours.
 	"recurring": {"no", "no", "yes"},
 	"timer":     {"no", "no", "other-document", "same-document"},
-	"metrics":   {"no", "no", "calls", "registry"},
+	"metrics":   {"no", "no", "calls", "registry", "flushed"},
 
 	// The handler.
 	"returns-early": {"no", "yes"},
@@ -78,6 +78,7 @@ var bugs = map[string]bug{
 	"adds-to-total":     {`FAIL  doubled in \S+stats.cents`, []string{"write=guarded-total", "returns-early=no"}},
 	"counts-first":      {finding: `FAIL  doubled in \S+stock.reserved`},
 	"counts-in-claim":   {finding: `(FAIL  doubled in|SKIP  unchecked) \S+stock`},
+	"writes-behind":     {`FAIL  lost in \S+(ledger|counted|sales\S*)`, []string{"write=upsert"}},
 	"commits-unchecked": {`FAIL  doubled in \S+ledger`, []string{"write=transaction"}},
 
 	"ends-first":         {"FAIL  lost in POST", []string{"write=upsert"}},
@@ -168,18 +169,21 @@ func (d draw) describe() description {
 		settings = append(settings, name+"="+d[name])
 	}
 	described := description{Settings: strings.Join(settings, " "), Finding: bugs[d["bug"]].finding}
-	log := "shop/attempts"
+	prefix := "shop/"
 	switch d["store"] {
 	case "redis":
 		described.Flags = []string{"--redis-env", "REDIS_URL"}
-		log = "redis:attempts"
+		prefix = "redis:"
 	case "postgres":
 		described.Flags = []string{"--postgres-env", "DATABASE_URL"}
 		described.NeedsSetup = true
-		log = "public.attempts"
+		prefix = "public."
 	}
 	if d.is("count", "log") {
-		described.Flags = append(described.Flags, "--queue", log)
+		described.Flags = append(described.Flags, "--queue", prefix+"attempts")
+	}
+	if d.is("metrics", "flushed") {
+		described.Flags = append(described.Flags, "--known", "unchecked "+prefix+"meters")
 	}
 	return described
 }

@@ -75,6 +75,10 @@ func (w *worker) handle(ctx context.Context, j *job) error {
 			return err
 		}
 	}
+	if w.has("writes-behind") {
+		w.behind <- j
+		return nil
+	}
 	return w.write(ctx, j)
 }
 

@@ -60,7 +60,7 @@ func run(args []string) error {
 }
 
 func newWorker(ctx context.Context, d draw) (w *worker, err error) {
-	w = &worker{draw: d}
+	w = &worker{draw: d, behind: make(chan *job, 100)}
 	switch d["store"] {
 	case "redis":
 		w.store, err = openRedis(d)

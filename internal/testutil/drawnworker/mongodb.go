@@ -77,6 +77,11 @@ func (w *mongoStore) reserve(ctx context.Context) error {
 	return err
 }
 
+func (w *mongoStore) meter(ctx context.Context, attempts int64) error {
+	_, err := w.db.Collection("meters").UpdateByID(ctx, "attempts", bson.M{"$inc": bson.M{"count": attempts}}, upsert)
+	return err
+}
+
 func expired() bson.M { return bson.M{"until": bson.M{"$lte": time.Now()}} }
 
 // sweep frees the jobs whose lease has expired.

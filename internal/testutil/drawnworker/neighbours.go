@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -35,6 +36,9 @@ func (w *worker) startNeighbours(ctx context.Context) (leave func(), err error) 
 			return err
 		})
 	}
+	if w.is("metrics", "flushed") || w.has("writes-behind") {
+		go every(w.running, 10*time.Second, func() error { return w.flush(ctx) })
+	}
 	if !w.is("metrics", "registry") {
 		return func() {}, nil
 	}
@@ -45,6 +49,17 @@ func (w *worker) startNeighbours(ctx context.Context) (leave func(), err error) 
 	}
 	go every(w.running, 10*time.Second, func() error { return register("up") })
 	return func() { report(register("stopped")) }, register("up")
+}
+
+// flush writes what the worker has kept in memory.
+func (w *worker) flush(ctx context.Context) (err error) {
+	if attempts := w.attempts.Swap(0); attempts > 0 && w.is("metrics", "flushed") {
+		err = w.meter(ctx, attempts)
+	}
+	for len(w.behind) > 0 {
+		err = errors.Join(err, w.write(ctx, <-w.behind))
+	}
+	return err
 }
 
 // runRecurring writes a report, and schedules the next.

@@ -22,6 +22,7 @@ create table ledger (id bigint generated always as identity primary key, job big
 create table attempts (job bigint, holder text, at timestamptz default now());
 create table stats (name text primary key, cents int not null, numbers int[] not null);
 create table stock (name text primary key, reserved int not null);
+create table meters (attempts int, at timestamptz default now());
 insert into stats values ('revenue', 0, '{}');
 insert into stock values ('widget', 0)`
 
@@ -158,6 +159,10 @@ func (s *postgresStore) addLine(ctx context.Context, j *job) error {
 
 func (s *postgresStore) reserve(ctx context.Context) error {
 	return s.exec(ctx, "update stock set reserved = reserved + $1", s.reservation())
+}
+
+func (s *postgresStore) meter(ctx context.Context, attempts int64) error {
+	return s.exec(ctx, "insert into meters (attempts) values ($1)", attempts)
 }
 
 func (s *postgresStore) write(ctx context.Context, j *job) error {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log"
 	"os/signal"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -42,6 +43,8 @@ type store interface {
 	reserve(context.Context) error
 	write(context.Context, *job) error
 	isDone(context.Context, *job) (bool, error)
+	// meter adds to the statistics of attempts.
+	meter(ctx context.Context, attempts int64) error
 }
 
 type worker struct {
@@ -51,6 +54,9 @@ type worker struct {
 	mongo *mongoStore
 	// running ends at SIGTERM.
 	running context.Context
+	// attempts and behind have what the timer of flush has yet to write.
+	attempts atomic.Int64
+	behind   chan *job
 }
 
 type job struct {
@@ -86,6 +92,9 @@ func (w *worker) work() error {
 		j, err := w.claim(ctx)
 		if err == nil {
 			report(w.attempt(ctx, j))
+			if j.Kind != recurringKind {
+				w.attempts.Add(1)
+			}
 			continue
 		}
 		pause := w.span("poll")

@@ -152,6 +152,10 @@ func (s *redisStore) reserve(ctx context.Context) error {
 	return s.client.HIncrBy(ctx, "stock", "reserved", int64(s.reservation())).Err()
 }
 
+func (s *redisStore) meter(ctx context.Context, attempts int64) error {
+	return s.client.IncrBy(ctx, "meters", attempts).Err()
+}
+
 func (s *redisStore) write(ctx context.Context, j *job) error {
 	const guarded = `if redis.call('SADD', 'counted', ARGV[1]) == 1 then redis.call('HINCRBY', KEYS[1], 'cents', ARGV[2]) end return 1`
 	switch {
