@@ -24,6 +24,7 @@ var closing = Property{
 		return &closingChecker{
 			requests: map[int]closeRequest{}, told: map[*Engine]time.Duration{},
 			left: map[subscriber]time.Duration{}, idleSince: map[int]time.Duration{}, slowUntil: map[int]time.Duration{},
+			inPublish: map[int]bool{},
 		}
 	},
 }
@@ -38,6 +39,7 @@ type closingChecker struct {
 	left      map[subscriber]time.Duration // when a process unsubscribed
 	idleSince map[int]time.Duration        // since when a process has been idle
 	slowUntil map[int]time.Duration        // by process: until when a job makes its data
+	inPublish map[int]bool                 // by task: the user's call of Publish has not returned
 }
 
 // maxIdleClose is how long Close may take when no handler runs.
@@ -121,10 +123,16 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 		if point == "redis.complete" { // a guard is still storing an outcome in Redis
 			d.idleSince[event.Process] = event.Time
 		}
-		// The user's own transaction, and a client of package operate, are not the engine's.
-		if !strings.HasPrefix(point, "driver.") && !strings.HasPrefix(point, "operator.") {
+		// The user's own transaction, a client of package operate, and a call of Publish that has
+		// begun before Close are not the engine's.
+		if !strings.HasPrefix(point, "driver.") && !strings.HasPrefix(point, "operator.") && !d.inPublish[event.Task] {
 			d.checkNotClosed(s, event.Process, point)
 		}
+		if point == string(protocol.Publish) {
+			d.inPublish[event.Task] = true
+		}
+	case journal.Published:
+		delete(d.inPublish, event.Task)
 	case journal.Applied:
 		if s.unblocked {
 			d.idleSince[event.Process] = event.Time

@@ -13,7 +13,7 @@ import (
 var fairness = Property{
 	ID: "I12", Name: "fairness", Conformance: true,
 	Statement: "Younger attempts and other topics overtake a due, unordered attempt only a bounded number " +
-		"of times, given a free slot and successful claims.",
+		"of times, given a free slot, successful claims and no command that hangs.",
 	New: func() Checker {
 		return &fairnessChecker{attempts: map[string]overtakes{}, topics: map[subscriber]overtakes{}}
 	},
@@ -100,7 +100,7 @@ func (f *fairnessChecker) started(s *State, process int, attempt *journal.Attemp
 		}
 		for _, slots := range engine.Limits {
 			switch waiter := (subscriber{process, attempt.Group, slots.Topic}); {
-			case slots.Topic == attempt.Topic, !s.hasWorkAndSlot(waiter, slots.Most):
+			case slots.Topic == attempt.Topic, !s.hasWorkAndSlot(waiter, slots.Most), s.faultedSince(process, s.Now):
 				delete(f.topics, waiter)
 			case s.running(process, attempt.Topic) == 1 && s.running(process, slots.Topic) > 0:
 				// Every topic is entitled to one worker.

@@ -128,14 +128,19 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 	}
 	// A handler whose lease has expired is a zombie: it can no longer record an outcome, and no
 	// database can stop it. Deleting a subscription also deletes its ordering lease, which the
-	// holder notices only at the next renewal.
+	// holder notices only at the next renewal. A clock that jumps between the topic's lease and the
+	// attempt's ends only the first.
 	for _, other := range s.unendedHandlers {
 		running := other != started && other.Started <= s.earliestAction(event.Process)
 		if !running || other.Group != started.Group || other.Topic != started.Topic || !sharesOrder(other.EventID) {
 			continue
 		}
 		wasDeleted := subscription.recreated.step != 0 && other.Started <= subscription.recreated.at+s.shortestLease(other.Process)
-		if !s.excused(byLostLease, !s.heldLease(other, s.highestSince(other.Started))) && !s.excused(byHand, wasDeleted && subscription.Ordered) {
+		isJustBefore := func(jump clockStep) bool {
+			return other.Started-s.leaseOf(other.Process) <= jump.from && jump.from <= other.Started
+		}
+		isZombie := !s.heldLease(other, s.highestSince(other.Started)) || (subscription.Ordered && slices.ContainsFunc(s.ahead, isJustBefore))
+		if !s.excused(byLostLease, isZombie) && !s.excused(byHand, wasDeleted && subscription.Ordered) {
 			s.Violate("expected one handler at a time; saw event %s start while event %s holds its lease",
 				started.EventID, other.EventID)
 		}
