@@ -243,7 +243,9 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 				attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(holder.Process))
 		}
 	case attempt.Code == "event_expired":
-		if stored := s.EventOf(attempt.EventID); stored != nil && !stored.Gone {
+		stored := s.EventOf(attempt.EventID)
+		isBack := stored != nil && stored.wasDeleted && s.latest(stored.Stored) >= attempt.StartedAt // since the worker has looked
+		if stored != nil && !stored.Gone && !isBack {
 			s.Violate("expected event_expired on attempt %d of delivery %s only for a missing event; "+
 				"saw event %s stored",
 				attempt.Number, attempt.DeliveryID, attempt.EventID)
