@@ -348,9 +348,13 @@ const (
 )
 
 // paceOf leaves out the engines that only publish.
-func (s *State) paceOf(group string) (p pace) {
+func (s *State) paceOf(group string) pace {
+	return s.paceAmong(func(e *Engine) bool { return e.consumesIn(group) })
+}
+
+func (s *State) paceAmong(counts func(*Engine) bool) (p pace) {
 	for _, e := range s.Engines {
-		if e.consumesIn(group) {
+		if counts(e) {
 			p.poll = max(p.poll, cmp.Or(e.PollInterval, defaultPollInterval))
 			p.lock = max(p.lock, cmp.Or(e.LockTimeout, defaultLockTimeout))
 		}

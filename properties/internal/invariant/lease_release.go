@@ -92,7 +92,7 @@ func (r *leaseReleaseChecker) checkExpired(s *State, lease Lease, since time.Dur
 	lastHalf, observed := lease.Until-term/2, r.started[holder.Process] <= s.latest(lease.Until-term)
 	stopped := r.stopped[holder.Process] || s.closingTasks[holder.Task]
 	if observed && holder.Life == s.Life(holder.Process) && !stopped && s.latest(since) <= lastHalf {
-		blameHolder(s, holder.Process, lastHalf, lease.Until, what, "expire")
+		blameHolder(s, holder.Process, lastHalf-s.setBack, lease.Until, what, "expire")
 	}
 }
 
@@ -100,8 +100,9 @@ func (r *leaseReleaseChecker) checkExpired(s *State, lease Lease, since time.Dur
 func (r *leaseReleaseChecker) checkClosed(s *State, process int) {
 	check := func(lease Lease, what string) {
 		holder := s.Claimer(lease.Token)
-		// On a real network, a release can overtake the request that Close has cancelled.
-		if holder.Process == process && holder.Life == s.Life(process) && lease.Until > s.Now &&
+		// On a real network, a release can overtake the request that Close has cancelled. A holder
+		// does not know that a clock which was set back has prolonged its lease.
+		if holder.Process == process && holder.Life == s.Life(process) && lease.Until-s.setBack > s.Now &&
 			!s.excused(byInexactTime, !s.exact()) {
 			blameHolder(s, process, s.Now-s.longestLease(), s.Now, what, "held after Close")
 		}
