@@ -258,10 +258,10 @@ func (s *State) faultExplains(report *journal.Event, since time.Duration) bool {
 	})
 }
 
-// driftOver returns the most that any clock gains or loses in a span of time.
+// driftOver returns the most that any clock gains or loses while it measures a span of time.
 func (s *State) driftOver(span time.Duration) (most time.Duration) {
 	for _, perHour := range s.drift {
-		most = max(most, time.Duration(float64(span)*perHour.Hours()))
+		most = max(most, time.Duration(float64(span)*perHour.Hours()/(1-perHour.Hours())))
 	}
 	return most
 }

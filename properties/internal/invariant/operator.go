@@ -141,7 +141,7 @@ func checkRecorded(s *State, event *journal.Event) {
 func (s *State) hasSeenPauseState(process int, subscription *Subscription) bool {
 	since := max(subscription.pauseChanged, s.disturbedUntil(process))
 	return !slices.ContainsFunc(s.Engines, func(e *Engine) bool {
-		return e.Process == process && s.Now <= s.latest(since+e.PollInterval+s.stallTime(process, since, s.Now))
+		return e.Process == process && s.Now <= s.latest(since+e.PollInterval+s.driftOver(e.PollInterval)+s.stallTime(process, since, s.Now))
 	})
 }
 
