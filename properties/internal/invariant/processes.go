@@ -198,7 +198,7 @@ func (s *State) joinDeploy(sub *Subscription) {
 		sub.sharesStart = sub.sharesStart || other.gone || sub.created-began < protocol.DeployWindow+margin+s.jump
 	}
 	for _, other := range s.Subscriptions {
-		if other.Topic != sub.Topic || other.gone || s.jump > 0 || s.Now-other.created >= protocol.DeployWindow-margin {
+		if other.Topic != sub.Topic || other.gone || s.jump > 0 || s.Now-min(other.created, other.createdAt) >= protocol.DeployWindow-margin {
 			continue
 		}
 		if other.subscribedStep > 0 && other.recreated.step == 0 && other.predecessor == nil { // a successor is no new group
