@@ -95,7 +95,8 @@ func (r *Reference) isControl(run *history.Run) bool {
 	}
 	work := run.Trace.Work()
 	isRepeated := func(step history.Step) bool {
-		return (q.IsEffect(&step) || slices.ContainsFunc(step.Sources(), q.IsLinked)) && work.CountOf(step.Name) > q.Life.CountOf(step.Name)
+		mayBeOfHandler := !q.IsClaim(step.Name) && slices.ContainsFunc(step.Sources(), q.IsLinked)
+		return (q.IsEffect(&step) || mayBeOfHandler) && work.CountOf(step.Name) > q.Life.CountOf(step.Name)
 	}
 	isStuck := func(h harm) bool { return r.isStuck(h, run.Trace) && !r.mayExcuse(h) }
 	return !slices.ContainsFunc(q.Life, isRepeated) && !slices.ContainsFunc(r.compare(run.Data), isStuck)
