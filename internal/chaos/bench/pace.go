@@ -54,7 +54,10 @@ func (b *Bench) pace() time.Duration {
 		handling = 0
 	case q.NeedsSmallSkips && silence < handling:
 		growth = silence / 100
-	case q.HasRenewals && last.isHeld: // the job depends on its own lease, and on no idle worker's
+	case q.Renewal > 0 && last.isHeld: // the job depends on its own lease, and on no idle worker's
+		if last.injected < last.active {
+			growth = max(growth, q.Renewal/4)
+		}
 		handling = 0
 		needsLeader = silence > q.Takes
 	}

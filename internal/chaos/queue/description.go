@@ -29,8 +29,8 @@ type Description struct {
 	Life    history.Trace
 	HasLife bool
 	Takes   time.Duration
-	// HasRenewals says that one of those steps keeps renewing the job's lease.
-	HasRenewals bool
+	// Renewal is the period of a step among those that keeps renewing the job's lease, or zero.
+	Renewal time.Duration
 	// Lease is the time that a foreign queue takes to hand a dead worker's job to another. It is an
 	// assumption until HasLease is set. Takeover is what a run has measured, or zero.
 	Lease, Takeover time.Duration

@@ -47,7 +47,12 @@ func (d Description) WithLife(runs []*history.Run, isOfProtocol func(collection 
 	d.Attempts = counter.Started
 	d.learnFields()
 	d.learnMarks(runs)
-	d.HasRenewals = slices.ContainsFunc(d.Life, func(step history.Step) bool { return d.Renews(&step) && d.Life.CountOf(step.Name) > 1 })
+	d.Renewal = 0
+	for i := 1; i < len(d.Life) && d.Renewal == 0; i++ {
+		if d.Life[i].Name == d.Life[i-1].Name && d.Renews(&d.Life[i]) {
+			d.Renewal = d.Life[i].At - d.Life[i-1].At
+		}
+	}
 	d.Takes = 0
 	for _, run := range runs {
 		d.Watches = d.Watches || run.Watches
