@@ -71,8 +71,7 @@ func (c *Clients) Transactions(p *sim.Process) (store.Transactional, Transaction
 			return err
 		}
 		defer session.EndSession(ctx)
-		_, err = session.WithTransaction(ctx, func(ctx context.Context) (any, error) { return nil, run(ctx) })
-		return err
+		return transact(ctx, p, session, run)
 	}, nil
 }
 
