@@ -177,7 +177,8 @@ func (l *Load) isOfJob(step *history.Step, c history.Change) bool {
 	const minID = 6 // a shorter key may equal a count by chance
 	q := l.q
 	if !q.IsRoutine(step) { // a fault may fail a recurring job, in a way that the control has not shown
-		return !q.HasLife || !q.Has(c.Source) || c.Creates || l.own[c.RecordID] || q.Life.CountOf(step.Name) > 0 || q.Touches(c.RecordID)
+		isRecurring := (q.Has(c.Source) && !c.Creates) || q.Idle.couldMake([]history.Change{c})
+		return !q.HasLife || !isRecurring || l.own[c.RecordID] || q.Life.CountOf(step.Name) > 0 || q.Touches(c.RecordID)
 	}
 	switch {
 	case q.Idle.records[c.RecordID]:

@@ -22,6 +22,8 @@ func TestAStepIsBackgroundByItsNameAndItsRecords(t *testing.T) {
 	published := write("insert jobs", "jobs", "7", "job")
 	published.Process = history.Publisher
 	load.Label(history.Publisher, &published)
+	ofCents := write("update stats (cents)", "stats", "workers", "")
+	ofCents.Changed[0].Fields = []string{"cents"}
 	for _, c := range []struct {
 		step         history.Step
 		isBackground bool
@@ -36,7 +38,8 @@ func TestAStepIsBackgroundByItsNameAndItsRecords(t *testing.T) {
 		{write("insert mails", "mails", "b", "digest"), true},
 		{write("insert mails", "mails", "c", "receipt"), false},
 		{write("update stats", "stats", "workers", ""), true},
-		{write("update stats (cents)", "stats", "workers", ""), false},
+		{write("update stats (-at)", "stats", "workers", ""), true},
+		{ofCents, false},
 	} {
 		if load.Label("worker-1", &c.step); c.step.IsBackground != c.isBackground {
 			t.Errorf("%s of %s: want background %v", c.step.Name, c.step.ID, c.isBackground)
