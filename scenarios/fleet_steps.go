@@ -254,8 +254,8 @@ func (f *fleet) target(s Step) (operate.Ref, bool) {
 	delivery := matches[max(0, s.Nth)%len(matches)]
 	ref := operate.Ref{Group: s.Group, EventID: document.Text(delivery, "eventId")}
 	for _, attempt := range f.world.Documents(prefix + ".history") {
-		if number, ok := document.Get(attempt, "attempt").(int32); ok && s.Fenced && document.Text(attempt, "deliveryId") == document.Text(delivery, "_id") {
-			ref.Attempt = max(ref.Attempt, int(number))
+		if s.Fenced && document.Text(attempt, "deliveryId") == document.Text(delivery, "_id") {
+			ref.Attempt = max(ref.Attempt, int(document.Integer(document.Get(attempt, "attempt"))))
 		}
 	}
 	return ref, true

@@ -3,6 +3,7 @@ package swarm
 // What operators do. Remove and the rollback of a takeover belong to a group's life, in groups.go.
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
@@ -13,8 +14,14 @@ import (
 func (d *draw) drawOperators() {
 	var steps []scenarios.Step
 	d.each(oneOf(d, 2, 4, 8), "action", func(int) { steps = append(steps, d.action()...) })
-	if len(steps) > 0 {
-		d.addVisitor(scenarios.Process{Name: "operator", Options: d.processOptions(engine.Options{ConsumerGroup: "operators"}), Steps: steps})
+	if len(steps) == 0 {
+		return
+	}
+	operator := scenarios.Process{Name: "operator", Options: d.processOptions(engine.Options{ConsumerGroup: "operators"}), Steps: steps}
+	d.addVisitor(operator)
+	if d.has("two operators at once") {
+		operator.Name, operator.Steps = "operator-2", slices.Clone(steps)
+		d.addVisitor(operator)
 	}
 }
 
@@ -62,5 +69,14 @@ func (d *draw) action() []scenarios.Step {
 		resume := scenarios.Step{At: s.At + oneOf(d, 0, 2*d.unit, 15*d.unit), Do: scenarios.Resume, Group: s.Group, Topic: s.Topic}
 		return []scenarios.Step{s, resume}
 	}
+	if state, isEnd := endedBy[s.Do]; isEnd && d.has("an action that is undone") {
+		retry := scenarios.Step{At: s.At + oneOf(d, 0, 2*d.unit, 15*d.unit), Do: scenarios.RetryAll, Group: s.Group, Topic: s.Topic, State: state}
+		return []scenarios.Step{s, retry}
+	}
 	return []scenarios.Step{s}
+}
+
+// endedBy has the state in which an action leaves a delivery that it ends.
+var endedBy = map[scenarios.Verb]operate.State{
+	scenarios.Skip: operate.Skipped, scenarios.Dismiss: operate.Dismissed, scenarios.DismissAll: operate.Dismissed,
 }

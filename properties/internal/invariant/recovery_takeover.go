@@ -32,7 +32,8 @@ func (t takeovers) observe(s *State, command *journal.Event) {
 			continue
 		}
 		since := max(t[command.Task], s.idleSince(old))
-		pace := s.paceAmong(func(e *Engine) bool { return e.Group == old.Group }) // a Subscribe that fails may store it
+		// Even a Subscribe that fails may have stored its pace.
+		pace := s.paceAmong(func(e *Engine) bool { return e.Group == old.Group })
 		poll := max(pace.poll, defaultPollInterval) // which stands in if the old group has stored none
 		bound := pollsToTakeOver*poll + pace.lock + s.setBack + s.stallTime(allProcesses, since, s.Now)
 		if s.Now-since <= bound {

@@ -93,6 +93,23 @@ func (t *ticks) freeAt(process int, tick time.Duration) (free time.Duration, isO
 	return free, isOwn
 }
 
+// allowed is how long the publication of a tick may take.
+const allowed = 2 * time.Second
+
+// checkCaughtUp requires the latest tick before a job's start, if an earlier job has waited for it.
+func (t *ticks) checkCaughtUp(s *State, j job, until time.Duration) {
+	at, due := j.from.Truncate(j.Every), j.from+allowed
+	hasWaited := func(earlier job) bool { return earlier.Topic == j.Topic && earlier.from+time.Second < at }
+	isNear := func(d disturbance) bool { return d.from <= due && d.until > j.from }
+	if !slices.ContainsFunc(t.jobs, hasWaited) || due >= min(until, at+j.Every) || len(t.slow) > 0 ||
+		slices.ContainsFunc(s.disturbances, isNear) || s.stallTime(allProcesses, 0, due) > 0 {
+		return
+	}
+	if stored, ok := t.stored[tick{j.Topic, at}]; !ok || stored > due {
+		s.Violate("expected an event for the missed tick at %v of topic %s within %v of a start; saw none by then", at, j.Topic, allowed)
+	}
+}
+
 // finish requires each tick around which a job has run without a fault.
 func (t *ticks) finish(s *State) {
 	if s.setBack+s.jump > 0 || len(s.drift) > 0 {
@@ -100,7 +117,7 @@ func (t *ticks) finish(s *State) {
 	}
 	for _, j := range t.jobs {
 		until := min(j.Until, s.Now)
-		const allowed = 2 * time.Second
+		t.checkCaughtUp(s, j, until)
 		for at := (j.from + time.Second).Truncate(j.Every) + j.Every; at+allowed < until; at += j.Every {
 			free, isOwn := t.freeAt(j.process, at)
 			due := free + allowed
