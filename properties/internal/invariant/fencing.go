@@ -127,11 +127,18 @@ func (f fencingChecker) Observe(s *State, event *journal.Event) {
 
 func checkLeaseOfReplacedGroup(s *State, started *Handler) {
 	for other := range s.awaitedHandlers(started) {
-		if other.EventID == started.EventID && !other.Ended && s.heldLease(other, s.latest(s.Now)) {
+		if other.EventID == started.EventID && s.hasKeptLease(other) {
 			s.Violate("expected only the lease's holder to run event %s; saw group %s start it while %s of group %s holds the lease",
 				started.EventID, started.Group, s.Journal.ProcessName(other.Process), other.Group)
 		}
 	}
+}
+
+// hasKeptLease takes a handler of a replaced group. A takeover cannot wait for a zombie that renews
+// its expired lease afterwards.
+func (s *State) hasKeptLease(h *Handler) bool {
+	lapsed := func(a *Attempt) bool { return a.Number == h.Number && a.lapsed }
+	return !h.Ended && s.heldLease(h, s.latest(s.Now)) && !slices.ContainsFunc(s.AttemptsOf(h.DeliveryID), lapsed)
 }
 
 // checkEnded checks a write to an attempt that has ended, and with it its lease.

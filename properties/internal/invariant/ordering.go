@@ -146,9 +146,7 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 		}
 	}
 	for other := range s.awaitedHandlers(started) {
-		// A takeover cannot wait for a zombie that renews its expired lease afterwards.
-		lapsed := func(a *Attempt) bool { return a.Number == other.Number && a.lapsed }
-		if !other.Ended && s.heldLease(other, s.latest(s.Now)) && !slices.ContainsFunc(s.AttemptsOf(other.DeliveryID), lapsed) {
+		if s.hasKeptLease(other) {
 			s.Violate("expected one handler at a time; saw event %s start while event %s holds its lease in the replaced group %s",
 				started.EventID, other.EventID, other.Group)
 		}
