@@ -74,8 +74,11 @@ func (s *Study) learn() (*history.Run, error) {
 func (s *Study) learnStatistics(idle *queue.Description, runs []*history.Run) (bool, error) {
 	q := s.queue()
 	i := slices.IndexFunc(runs, func(run *history.Run) bool { return len(q.WrittenLate(run)) > 0 })
+	if i < 0 || q.IsProtocol() || len(q.Statistics)+len(s.Gaps) > 0 {
+		return false, nil
+	}
 	control := rows.Named(rows.Plan(q, s.options.Workers), rows.ErrorEveryTime)
-	if i < 0 || q.IsProtocol() || control.Absent != "" || len(q.Statistics)+len(s.Gaps) > 0 {
+	if control.Absent != "" {
 		return false, nil
 	}
 	round, err := s.pool.try(control)
