@@ -103,7 +103,11 @@ func effectBounds(t *testing.T) []bound {
 	window := from("C-III", "known window", twice, "at most one effect", repeated.Time-lease, repeated.Process)
 	window.inside = append(window.inside, redisLoss(repeated.Time), partition(repeated.Time, repeated.Process))
 	window.outside = append(window.outside, redisLoss(repeated.Time+tick), partition(repeated.Time, other(repeated.Process)))
+	stored := recorded(t, scenarios.Workload{Replicas: 2, Guard: scenarios.Redis, Topics: []scenarios.TopicLoad{{}}}, scenarios.Bug{})
+	late := eventsOf(t, stored, journal.ExecutionStarted)[0]
+	late.Task, late.Time = -1, late.Time+time.Second
 	return []bound{
+		from("C-II", "pause", edited(stored, copied(late, late.Time)), "a replay of event", late.Time-lease, late.Process),
 		until(t, "C-II", "data loss", unstored, "a stored result", redisLoss),
 		from("C-II", "pause", unstored, "a stored result", first.Time-lease, first.Process),
 		duringClaim(t, "C-II", unstored, "a stored result", first.Time, first.Process),

@@ -89,8 +89,10 @@ func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
 		if _, inCall := a.publishing[event.Task]; !inCall && event.Data.(*journal.Command).Point == string(protocol.Publish) {
 			a.publishing[event.Task] = event.Step
 		}
-		if strings.HasPrefix(event.Data.(*journal.Command).Point, "subscription.") {
+		if event.Data.(*journal.Command).Point == string(protocol.SubscriptionFind) {
 			a.upToDate = append(a.upToDate, event.Task)
+		}
+		if strings.HasPrefix(event.Data.(*journal.Command).Point, "subscription.") {
 			if _, inCall := a.calls[event.Task]; !inCall {
 				a.calls[event.Task] = event.Time
 			}

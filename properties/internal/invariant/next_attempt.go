@@ -258,7 +258,11 @@ func (n *numberingChecker) Finish(s *State) {
 	}
 	for _, leftover := range n.leftovers {
 		for _, h := range s.Handlers {
-			if h.DeliveryID == leftover.DeliveryID && h.Number == leftover.Number && h.Started > s.DeliveryOf(h.DeliveryID).Ended {
+			if h.DeliveryID != leftover.DeliveryID || h.Number != leftover.Number {
+				continue
+			}
+			// A delivery that an operator has removed has no end.
+			if h.Started > s.DeliveryOf(h.DeliveryID).Ended && h.Started >= leftover.dueSince {
 				s.Violate("expected no handler to run for a removed delivery; "+
 					"saw one for attempt %d of delivery %s",
 					leftover.Number, leftover.DeliveryID)

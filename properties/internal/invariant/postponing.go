@@ -122,7 +122,7 @@ func checkSnooze(s *State, attempt *Attempt) {
 	if delay == 0 && attempt.snoozes > quickRetries {
 		delay = time.Second
 	}
-	if attempt.Due < s.earliest(h.returnedAt).Truncate(time.Millisecond)+delay || attempt.Due > s.latest(s.Now)+delay {
+	if attempt.Due < s.earliest(h.returnedAt).Truncate(time.Millisecond)+delay || attempt.Due > s.latestFor(attempt.Due-delay)+delay {
 		s.Violate("expected attempt %d of delivery %s to be due %v after its snooze at %v; saw %v",
 			attempt.Number, attempt.DeliveryID, delay, h.returnedAt, attempt.Due)
 	}

@@ -83,7 +83,7 @@ func (d *retentionChecker) Observe(s *State, event *journal.Event) {
 
 // underWay reports whether the delivery is pending and, if it was retried, has its next attempt.
 func (s *State) underWay(d *Delivery) bool {
-	return !d.Terminal() && int64(len(s.AttemptsOf(d.ID))) > d.retry.after
+	return !d.Terminal() && !d.Gone && int64(len(s.AttemptsOf(d.ID))) > d.retry.after
 }
 
 // checkRetained judges the deletion of an event by a collector.
