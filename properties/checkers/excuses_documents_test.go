@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/journal"
 	"github.com/fencepost-sim/fencepost/internal/enginetest/mutants"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -102,6 +103,9 @@ func changeBounds(t *testing.T) []bound {
 		unclaimed.Process = process
 		return copied(unclaimed, at)
 	}
+	jump := func(afterStart, by time.Duration) edit {
+		return fault(1, starts[0].Time+afterStart, faults.Fault{Kind: faults.ClockBack, Span: by})
+	}
 	twice, overlapping := edited(healthy, copied(starts[0], during)), edited(healthy, copied(starts[1], during))
 
 	const kept, gone, again = time.Minute, 4 * time.Minute, 5 * time.Minute
@@ -110,7 +114,8 @@ func changeBounds(t *testing.T) []bound {
 	published := storedEvents(t, healthy)[0]
 	return []bound{
 		{"I6", "change by hand", twice, "a second one start", edits{unlock(0, during)}, edits{unlock(1, during), unlock(0, during+tick)}},
-		{"I7", "lost lease", overlapping, "one handler at a time", edits{unlock(0, during)}, edits{unlock(0, during+tick)}},
+		{"I7", "lost lease", overlapping, "one handler at a time", edits{unlock(0, during), jump(0, lease/3)},
+			edits{unlock(0, during+tick), jump(0, lease/3-tick), jump(tick, lease/3)}},
 		{"I7", "change by hand", overlapping, "one handler at a time",
 			edits{recreation(t, healthy, starts[0].Time-lease)}, edits{recreation(t, healthy, starts[0].Time-lease-tick)}},
 		{"I11", "change by hand", repeated, "no redelivery", edits{recreation(t, healthy, gone)}, edits{recreation(t, healthy, success-tick)}},

@@ -103,9 +103,13 @@ func effectBounds(t *testing.T) []bound {
 	window := from("C-III", "known window", twice, "at most one effect", repeated.Time-lease, repeated.Process)
 	window.inside = append(window.inside, redisLoss(repeated.Time), partition(repeated.Time, repeated.Process))
 	window.outside = append(window.outside, redisLoss(repeated.Time+tick), partition(repeated.Time, other(repeated.Process)))
-	stored := recorded(t, scenarios.Workload{Replicas: 2, Guard: scenarios.Redis, Topics: []scenarios.TopicLoad{{}}}, scenarios.Bug{})
+	stored := recorded(t, scenarios.Workload{
+		Replicas: 2, Guard: scenarios.Redis, Topics: []scenarios.TopicLoad{{Events: 2, Pause: 2 * lease}},
+	}, scenarios.Bug{})
 	late := eventsOf(t, stored, journal.ExecutionStarted)[0]
-	late.Task, late.Time = -1, late.Time+time.Second
+	late.Task, late.Time = -1, late.Time+lease
+	// A pause explains no start that comes within the lease of its claim.
+	violationIn(t, edited(stored, copied(late, late.Time-tick), stall(late.Time-tick, late.Process)), "C-II", "a replay of event")
 	return []bound{
 		from("C-II", "pause", edited(stored, copied(late, late.Time)), "a replay of event", late.Time-lease, late.Process),
 		until(t, "C-II", "data loss", unstored, "a stored result", redisLoss),

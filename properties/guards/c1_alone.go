@@ -20,7 +20,7 @@ func checkNoOverlap(s *State, event *journal.Event) {
 		if x == now || x.Over() || !x.isFor(s, now.Group, now.Topic, now.EventID) {
 			continue
 		}
-		if s.Excused(byLostClaim, x.Cancelled) || s.Excused(byPause, g.Frozen(s, x) || g.Frozen(s, now)) {
+		if s.Excused(byLostClaim, x.Cancelled) || s.Excused(byPause, g.Frozen(s, x) || g.startsLate(s, now)) {
 			continue
 		}
 		if s.Excused(byFault, g.Store != inRedis && g.wasFaulted(s, x.Process, x.Started)) {

@@ -32,7 +32,7 @@ func checkStoredResult(s *State, event *journal.Event) {
 	case journal.ExecutionStarted:
 		now := g.ofHandler[event.Task]
 		for _, x := range g.Executions {
-			if x != now && x.Completed && x.isFor(s, now.Group, now.Topic, now.EventID) && !s.Excused(byPause, g.Frozen(s, now)) {
+			if x != now && x.Completed && x.isFor(s, now.Group, now.Topic, now.EventID) && !s.Excused(byPause, g.startsLate(s, now)) {
 				s.Violate("expected a replay of event %s; saw a second execution",
 					now.EventID)
 			}

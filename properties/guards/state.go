@@ -63,6 +63,7 @@ type ClaimChange struct{ Before, After Claim }
 type owner struct {
 	Process, Life, Task int
 	key                 string
+	granted             time.Duration
 	idleSince           time.Duration // when work under the claim stopped
 	working             bool
 	encloses            bool          // its work is a further claim
@@ -326,6 +327,13 @@ func (g *Guards) Frozen(s *State, x *Execution) bool {
 	return s.StalledSince(x.Process, x.Started-g.Lease) || frozen && until >= x.Started
 }
 
+// startsLate reports whether a pause can have cost the execution its claim before it began. In
+// Redis that takes a lease. A claim in PostgreSQL ends with its connection, so it has no such bound.
+func (g *Guards) startsLate(s *State, x *Execution) bool {
+	o := g.owners[x.Token]
+	return g.Frozen(s, x) && (o == nil || x.Started-s.Earliest(o.granted) >= g.Lease)
+}
+
 // postgresClaimed records the reply to a claim in PostgreSQL.
 func (g *Guards) postgresClaimed(task int, reply *journal.Reply) {
 	g.requests[task] = &guardClaim{reply: "duplicate"}
@@ -353,7 +361,7 @@ func (g *Guards) redisClaimed(s *State, event *journal.Event) {
 		g.requests[event.Task] = &guardClaim{token: g.last.Token, reply: g.last.Reply}
 	}
 	if g.owners[g.last.Token] == nil && g.Granted(g.last.Reply) {
-		o := &owner{Process: event.Process, Life: s.LifeOf(event), Task: event.Task, key: g.last.Key, idleSince: event.Time}
+		o := &owner{Process: event.Process, Life: s.LifeOf(event), Task: event.Task, key: g.last.Key, granted: event.Time, idleSince: event.Time}
 		if at, late := g.gaveUp[event.Task]; late {
 			o.late = max(event.Time-at, 1)
 		}

@@ -99,7 +99,7 @@ func isTrueWarning(s *State, report *journal.Event) bool {
 	if match := holdsItsKey.FindStringSubmatch(text); match != nil {
 		span, err := time.ParseDuration(match[1])
 		return err == nil && slices.ContainsFunc(s.unendedHandlers, func(h *Handler) bool {
-			return h.Process == report.Process && s.Now-h.Started >= span-s.driftOver(span)
+			return h.Process == report.Process && s.Now-h.Started >= span-s.driftOver(span)-time.Second/2 // it is rounded
 		})
 	}
 	if waitsForClaim.MatchString(text) && strings.Contains(text, "is already in use") { // two transactions create a collection

@@ -149,6 +149,14 @@ func (s *State) faultedSince(process int, t time.Duration) bool {
 	return slices.ContainsFunc(s.disturbances, s.affectsCallsSince(process, t))
 }
 
+// mayHang reports whether a fault that lasts can be holding up a command of the process now.
+func (s *State) mayHang(process int) bool {
+	affects := s.affectsCallsSince(process, s.Now)
+	return slices.ContainsFunc(s.disturbances, func(d disturbance) bool {
+		return affects(d) && d.harm >= oneCall && d.until > d.from
+	})
+}
+
 // struckSince is faultedSince without the waits for locks, whose ends the journal shows exactly.
 func (s *State) struckSince(process int, t time.Duration) bool {
 	affects := s.affectsCallsSince(process, t)

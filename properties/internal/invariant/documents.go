@@ -125,6 +125,7 @@ type Delivery struct {
 	skipped      bool          // by an operator
 	dismissedAt  bson.DateTime // by an operator, or zero
 	freedKey     time.Duration // when it last ceased to hold its ordering key
+	place        Position      // of its event, which it keeps if that is deleted and stored again
 	lastWrite    lastWrite     // to it or to one of its attempts
 }
 

@@ -100,7 +100,7 @@ func (f *fairnessChecker) started(s *State, process int, attempt *journal.Attemp
 		}
 		for _, slots := range engine.Limits {
 			switch waiter := (subscriber{process, attempt.Group, slots.Topic}); {
-			case slots.Topic == attempt.Topic, !s.hasWorkAndSlot(waiter, slots.Most), s.faultedSince(process, s.Now):
+			case slots.Topic == attempt.Topic, !s.hasWorkAndSlot(waiter, slots.Most), s.mayHang(process):
 				delete(f.topics, waiter)
 			case s.running(process, attempt.Topic) == 1 && s.running(process, slots.Topic) > 0:
 				// Every topic is entitled to one worker.

@@ -128,8 +128,8 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 	}
 	// A handler whose lease has expired is a zombie: it can no longer record an outcome, and no
 	// database can stop it. Deleting a subscription also deletes its ordering lease, which the
-	// holder notices only at the next renewal. A clock that jumps between the topic's lease and the
-	// attempt's ends only the first.
+	// holder notices only at the next renewal. A clock that jumps by a third of a lease or more,
+	// between the topic's lease and the attempt's, can end only the first.
 	for _, other := range s.unendedHandlers {
 		running := other != started && other.Started <= s.earliestAction(event.Process)
 		if !running || other.Group != started.Group || other.Topic != started.Topic || !sharesOrder(other.EventID) {
@@ -137,7 +137,8 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 		}
 		wasDeleted := subscription.recreated.step != 0 && other.Started <= subscription.recreated.at+s.shortestLease(other.Process)
 		isJustBefore := func(jump clockStep) bool {
-			return other.Started-s.leaseOf(other.Process) <= jump.from && jump.from <= other.Started
+			return other.Started-s.leaseOf(other.Process) <= jump.from && jump.from <= other.Started &&
+				jump.by >= s.shortestLease(other.Process)/3
 		}
 		isZombie := !s.heldLease(other, s.highestSince(other.Started)) || (subscription.Ordered && slices.ContainsFunc(s.ahead, isJustBefore))
 		if !s.excused(byLostLease, isZombie) && !s.excused(byHand, wasDeleted && subscription.Ordered) {

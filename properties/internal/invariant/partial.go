@@ -88,7 +88,7 @@ func (s *State) heldByKey(d *Delivery) (freed time.Duration, held bool) {
 			continue
 		}
 		// Legacy and stamped events have no guaranteed order, so either may be the head.
-		if !event.First.Before(s.EventOf(other.EventID).First) {
+		if !d.place.Before(other.place) {
 			freed, held = max(freed, other.freedKey), held || other.holdsKey()
 		}
 	}

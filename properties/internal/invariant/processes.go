@@ -195,7 +195,8 @@ func (s *State) joinDeploy(sub *Subscription) {
 		if other.subscribedStep == other.recreated.step { // it has begun anew, and was not restored
 			began = max(began, other.recreated.at)
 		}
-		sub.sharesStart = sub.sharesStart || other.gone || sub.created-began < protocol.DeployWindow+margin+s.jump
+		wasGone := other.gone || (other.recreated.step != 0 && other.goneAt <= sub.created && sub.created <= other.recreated.at)
+		sub.sharesStart = sub.sharesStart || wasGone || sub.created-began < protocol.DeployWindow+margin+s.jump
 	}
 	for _, other := range s.Subscriptions {
 		if other.Topic != sub.Topic || other.gone || s.jump > 0 || s.Now-min(other.created, other.createdAt) >= protocol.DeployWindow-margin {

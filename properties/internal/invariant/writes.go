@@ -206,10 +206,11 @@ func (s *State) wroteDelivery(event *journal.Event, write *journal.Write) {
 	if known == nil {
 		known = new(now)
 		s.addDelivery(known)
+		now.place = known.place
 	} else {
 		before := *known
 		s.Delivery.Before = &before
-		now.Created, now.Ended, now.freedKey = before.Created, before.Ended, before.freedKey
+		now.Created, now.Ended, now.freedKey, now.place = before.Created, before.Ended, before.freedKey, before.place
 		if before.holdsKey() && !now.holdsKey() {
 			now.freedKey = event.Time
 		}
