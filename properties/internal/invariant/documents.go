@@ -30,7 +30,9 @@ type Event struct {
 	Expires          bson.DateTime // the end of its retention, as it was published
 	keptUntil        time.Duration // as it is stored now
 	hasTTL           bool          // now
-	hadTTL           bool          // when it was published
+	formerlyUntil    time.Duration // its keptUntil before prolongedAt, or zero
+	prolongedAt      time.Duration
+	hadTTL           bool // when it was published
 	orderingKey      string
 	collected        bool // it is Gone by a collector
 	wasDeleted       bool // and then stored again

@@ -158,7 +158,11 @@ func checkCollected(s *State, event *Event) {
 	}
 	due := event.keptUntil
 	for _, other := range s.Events {
-		if other.Topic != event.Topic || (other.Gone && other.goneAt < due) || other.keptUntil == 0 || other.keptUntil > event.keptUntil {
+		until := other.keptUntil
+		if other.formerlyUntil > 0 && s.Now-other.prolongedAt <= s.longestLease() { // by this pass, or the last
+			until = other.formerlyUntil
+		}
+		if other.Topic != event.Topic || (other.Gone && other.goneAt < due) || until == 0 || until > event.keptUntil {
 			continue
 		}
 		finished, ok := other.goneAt, true

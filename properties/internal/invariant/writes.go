@@ -67,7 +67,9 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 	if s.Author(event) == stored.author && write.Point == string(protocol.EventRestamp) {
 		stored.restampedAt = event.Time
 	}
-	stored.keptUntil = s.virtual(document.Get(write.Document, "keptUntil"))
+	if until := s.virtual(document.Get(write.Document, "keptUntil")); until != stored.keptUntil {
+		stored.formerlyUntil, stored.keptUntil, stored.prolongedAt = stored.keptUntil, until, event.Time
+	}
 	stored.hasTTL = document.Has(write.Document, "expiresAt")
 	stored.marked = document.Has(write.Document, "unsettled")
 	if stamp, ok := document.Get(write.Document, "sequence").(bson.Timestamp); ok && stamp != stored.Position.Sequence {

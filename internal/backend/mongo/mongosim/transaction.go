@@ -69,6 +69,7 @@ func (t *Transaction) endedErrorf(format string) error {
 // Begin starts the transaction with the given number in a session, aborting any earlier one.
 func (s *Server) Begin(now time.Time, session string, number int64) (*Transaction, error) {
 	s.now = now
+	s.expireTransactions()
 	if s.options.Standalone {
 		return nil, mongoerr.New(mongoerr.IllegalOperation, "Transaction numbers are only allowed on a replica set member or mongos")
 	}

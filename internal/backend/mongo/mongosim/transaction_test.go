@@ -3,6 +3,7 @@ package mongosim
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -156,6 +157,21 @@ func TestWriteBlockedByATransactionHasNoEffect(t *testing.T) {
 	commit(t, s, txn)
 	must(t, s, nil, all)
 	same(t, must(t, s, nil, findAll()).Documents, []bson.D{doc("_id", 1, "x", 10), doc("_id", 2, "x", 11)})
+}
+
+func TestAnAbandonedTransactionConflictsOnlyWithinItsLifetime(t *testing.T) {
+	for age, conflicts := range map[time.Duration]bool{TransactionLifetime - time.Millisecond: true, TransactionLifetime: false} {
+		s := New(Options{})
+		insert(t, s, doc("_id", 1))
+		must(t, s, begin(t, s, "a", 1), set(1, 1))
+		next, err := s.Begin(noon.Add(age), "b", 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := within(s, next, set(1, 2)); (err != nil) != conflicts {
+			t.Errorf("after %v: got %v, want a conflict: %v", age, err, conflicts)
+		}
+	}
 }
 
 func TestTransactionAbortsOnTimeoutErrorOrSessionReuse(t *testing.T) {
