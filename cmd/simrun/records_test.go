@@ -108,7 +108,7 @@ func wantInFile(t *testing.T, path string, parts ...string) {
 
 func TestTheEngineReportsARecord(t *testing.T) {
 	folder := t.TempDir()
-	exit, _, stderr := simrun("explore", "--runs", "2", "--seed", "3", "--mutant", "publish-stores-nothing", "--save", t.TempDir(), "--report", folder)
+	exit, _, stderr := simrun("explore", "--runs", "20", "--seed", "3", "--mutant", "publish-stores-nothing", "--save", t.TempDir(), "--report", folder)
 	if exit != exitViolated {
 		t.Fatalf("exit %d: %s", exit, stderr)
 	}

@@ -257,13 +257,18 @@ func (g *Guards) mayStoreResult(token string) bool {
 		return x.succeeded()
 	}
 	o := g.owners[token]
-	if o != nil && g.innerClaimSucceeded(o.Task) {
-		return true
+	if o == nil {
+		return false
 	}
-	return o != nil && slices.ContainsFunc(g.Executions, func(x *Execution) bool {
-		earlier := g.owners[x.Token]
-		return earlier != nil && earlier.key == o.key && earlier.Process == o.Process && earlier.Life == o.Life && x.succeeded()
-	})
+	for earlier, owner := range g.owners {
+		if owner.key != o.key || owner.Process != o.Process || owner.Life != o.Life {
+			continue
+		}
+		if x := g.byToken(earlier); (x != nil && x.succeeded()) || g.innerClaimSucceeded(owner.Task) {
+			return true
+		}
+	}
+	return false
 }
 
 func (x *Execution) succeeded() bool { return x.Returned && x.Error == "" }
@@ -328,7 +333,7 @@ func (g *Guards) Frozen(s *State, x *Execution) bool {
 }
 
 // startsLate reports whether a pause can have cost the execution its claim before it began. In
-// Redis that takes a lease. A claim in PostgreSQL ends with its connection, so it has no such bound.
+// Redis that takes a lease. A claim in PostgreSQL ends with its connection, at any time.
 func (g *Guards) startsLate(s *State, x *Execution) bool {
 	o := g.owners[x.Token]
 	return g.Frozen(s, x) && (o == nil || x.Started-s.Earliest(o.granted) >= g.Lease)

@@ -104,8 +104,9 @@ func TestLostUpdateOfAStockIsNoCountOfTries(t *testing.T) {
 	mustContain(t, findingsOf(t, only(faults.Stall), open)[0].Name, "POST /orders races with another user on redis:item")
 }
 
-func TestCacheThatAScriptFillsIsOnlyNamed(t *testing.T) {
-	wantPass(t, only(faults.Stall), pricing(true, true), "redis:cached")
+func TestCacheThatAScriptFillsIsAdvisedAsOne(t *testing.T) {
+	wantPass(t, only(faults.Stall), pricing(true, true), `"cached". List them in Service.Caches`)
+	wantPass(t, only(faults.Stall), changed(pricing(true, true), func(s *servicetest.Service) { s.Caches = []string{"cached"} }), "")
 }
 
 func TestColdCacheMayTakeLonger(t *testing.T) {

@@ -118,9 +118,8 @@ func (r probedRun) limited() explore.Case {
 	return r.Case
 }
 
-// hunt records what the probes of a round have seen, and runs each open mutant on cases that it
-// would change.
-func (l *ledger) hunt(t *testing.T, runs []probedRun) {
+// note records what the probes of a round have seen.
+func (l *ledger) note(runs []probedRun) {
 	for _, run := range runs {
 		for m, decisive := range run.seen {
 			if l.entries[m] == nil {
@@ -133,12 +132,16 @@ func (l *ledger) hunt(t *testing.T, runs []probedRun) {
 			}
 		}
 	}
+}
+
+// hunt runs each open mutant on up to twice that many of the cases that it would change.
+func (l *ledger) hunt(t *testing.T, runs []probedRun, tries int) {
 	changes := runsByMutant(runs, true)
 	open := slices.DeleteFunc(slices.Collect(maps.Keys(changes)), func(m commands.Mutant) bool { return !l.isOpen(m) })
 	err := explore.Each(len(open), func(i int) error {
 		m := open[i]
 		e := l.entries[m]
-		return e.try(m, mostPromising(m, changes[m]))
+		return e.try(m, mostPromising(m, changes[m], tries))
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -162,11 +165,12 @@ func runsByMutant(runs []probedRun, wouldChange bool) map[commands.Mutant][]prob
 // These bound what a surviving mutant costs. Some change thousands of runs.
 const (
 	triesPerRound = 40
+	triesOfDrawn  = 10     // in all: a drawn run is long, and changed by most mutants
 	longestHunt   = 20_000 // steps of a run
 )
 
 // mostPromising returns first some runs with a fault at the mutant's step, and then some others.
-func mostPromising(m commands.Mutant, runs []probedRun) []probedRun {
+func mostPromising(m commands.Mutant, runs []probedRun, tries int) []probedRun {
 	var aimed, others []probedRun
 	for _, run := range runs {
 		if slices.ContainsFunc(run.Plan.Faults, func(f faults.Fault) bool { return f.Point == string(m.Point) }) {
@@ -175,7 +179,7 @@ func mostPromising(m commands.Mutant, runs []probedRun) []probedRun {
 			others = append(others, run)
 		}
 	}
-	return append(spread(aimed, triesPerRound), spread(others, triesPerRound)...)
+	return append(spread(aimed, tries), spread(others, tries)...)
 }
 
 // spread takes up to n runs at even distances, since neighbours are alike. The shortest come first.

@@ -15,26 +15,29 @@ import (
 func TestMain(m *testing.M) { searchtest.Main(m, func() bool { return *huntListed }) }
 
 // drawnRuns is how many runs of the generator come before the sweep.
-const drawnRuns = 1000
+const drawnRuns = 300
 
 // The generator goes first, so that the log says how many mutants it kills alone.
 func TestTheSearchesKillTheMutantsOfTheCommands(t *testing.T) {
 	searchtest.OnlyInWhole(t)
 	mutants := newLedger(t)
-	hunt := func(runs []probedRun) { mutants.hunt(t, runs) }
-	s := sweep.New(sweep.Usual)
-	for _, stage := range []struct {
-		name     string
-		strategy explore.Strategy
-	}{
-		{"the generator", swarm.Random(1, drawnRuns).Rounds},
-		// Small rounds settle most mutants early, which spares the probes of all later runs.
-		{"the kept runs", slices.Chunk(explore.TrialsOf(knownCases(t)...), 8)},
-		{"the sweep", s.Rounds},
-	} {
-		runs := searchtest.Require(t, probing(stage.strategy, mutants.isOpen, hunt)).Runs
-		t.Logf("after %d runs of %s, %d mutants are killed", runs, stage.name, mutants.killed())
+	probe := func(strategy explore.Strategy, found func([]probedRun)) {
+		searchtest.Require(t, probing(strategy, mutants.isOpen, func(runs []probedRun) {
+			mutants.note(runs)
+			found(runs)
+		}))
 	}
+	var drawn []probedRun
+	probe(swarm.Random(1, drawnRuns).Rounds, func(runs []probedRun) { drawn = append(drawn, runs...) })
+	mutants.hunt(t, drawn, triesOfDrawn)
+	t.Logf("%d runs of the generator kill %d mutants", drawnRuns, mutants.killed())
+
+	hunt := func(runs []probedRun) { mutants.hunt(t, runs, triesPerRound) }
+	// Small rounds settle most mutants early, which spares the probes of all later runs.
+	probe(slices.Chunk(explore.TrialsOf(knownCases(t)...), 8), hunt)
+	t.Logf("with the kept runs, %d are killed", mutants.killed())
+	s := sweep.New(sweep.Usual)
+	probe(s.Rounds, hunt)
 	checkReach(t, s)
 	checkCrossings(t, s)
 	mutants.judge(t)

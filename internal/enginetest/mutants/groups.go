@@ -84,7 +84,7 @@ var leavesLeftover = []faults.Fault{
 }
 
 // leftoverSeed is a schedule under which leavesLeftover does so, and the other group sweeps first.
-const leftoverSeed = 4
+const leftoverSeed = 11
 
 // shortRetention removes deliveries while a process that has read them is paused.
 var shortRetention = scenarios.Workload{

@@ -40,6 +40,9 @@ func (d *draw) drawGroup(name string, isFirst bool) {
 	}
 	if isFirst && d.has("Schedule") {
 		r.jobs = []scenarios.Job{d.job()}
+		if other := d.job(); other.Topic != r.jobs[0].Topic && d.has("two periodic jobs") {
+			r.jobs = append(r.jobs, other)
+		}
 	}
 	var from time.Duration
 	vary(d, "a late group", &from, d.moment(), d.moment(), (busy+5)*d.unit)

@@ -37,7 +37,8 @@ func (l *load) spanOf(action faults.Kind) time.Duration {
 // takesActions is false for a load that calls the API at times of its own, as small ones do.
 func (l *load) takesActions() bool {
 	w := l.Workload
-	return w.ReplaceAt+w.OperateAt+w.ReviewAt+w.RollAt+w.LeaveAt+w.LaterGroupsAt == 0 && !w.Audit && l.lease() >= lease && !l.isSmall()
+	hasOwn := w.ReplaceAt+w.OperateAt+w.ReviewAt+w.RollAt+w.LeaveAt+w.LaterGroupsAt != 0 || w.Audit || len(w.Fleet) > 0
+	return !hasOwn && l.lease() >= lease && !l.isSmall()
 }
 
 // suits reports whether an action has something to do in the load, and is safe there.

@@ -161,7 +161,7 @@ func loadsOf(seed uint64) (all []*load) {
 	}
 	written := slices.Concat(fixedLoads(seed), collectorLoads(seed))
 	return slices.Concat(all, written, withBystanders(written), extremeLoads(seed), lastingLoads(seed), timedLoads(seed),
-		retiredLoads(seed))
+		retiredLoads(seed), []*load{periodicLoad(seed)})
 }
 
 // withBystanders returns copies of the loads that have a further group, and a second topic like

@@ -51,9 +51,10 @@ func (s *State) orphaned(event *Event) bool {
 }
 
 // auditCovers reports whether the group's audit must find the event, if it runs by the given time.
+// The audit of a deleted subscription starts anew once that is restored.
 func (s *State) auditCovers(subscription *Subscription, event *Event, by time.Duration) bool {
 	a := subscription.audit
-	if a == (audit{}) || event.Gone || !event.First.Sequence.After(a.after) {
+	if a == (audit{}) || subscription.gone || event.Gone || !event.First.Sequence.After(a.after) {
 		return false
 	}
 	age := by - min(s.stampedAt(event.First.Sequence), event.created)

@@ -261,6 +261,8 @@ func (v laneView) laneMoves(lane []*Delivery, othersEnd bool) bool {
 	switch {
 	case v.blockedBy(lane) != "" || snoozesAfterFailure:
 		return false
+	case slices.ContainsFunc(lane[1:], v.isPutOff): // it was the head until a late event came before it
+		return false
 	case head.Terminal(): // its key may count as held since its last attempt, which an outage can precede
 		return !slices.ContainsFunc(lane, func(d *Delivery) bool { return d.Terminal() && v.isOld(v.virtual(d.EndedAt)) }) &&
 			(last == nil || !v.isOld(last.EndedAt))

@@ -176,6 +176,11 @@ func (o *orderingChecker) checkEarlierEvents(s *State, subscription *Subscriptio
 		if earlier.Gone && firstDelivery(s, started.Group, earlier.ID) == nil { // I1 judges the deletion
 			continue
 		}
+		// An unordered group may pass an event that has got a new stamp, and hand on what it has found.
+		if old := subscription.predecessor; old != nil && !old.Ordered && !old.ByKey &&
+			earlier.First != earlier.Position && firstDelivery(s, old.Group, this.ID) != nil {
+			continue
+		}
 		inconsistentScan := this.First.Legacy() && o.from <= earlier.Stored && earlier.Stored <= o.to && o.to > 0
 		if s.letsPass(subscription, earlier.ID, o.headAt[started.DeliveryID]) {
 			s.checked()

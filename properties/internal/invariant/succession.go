@@ -106,12 +106,33 @@ func (s *State) inherits(subscription *Subscription, event *Event) bool {
 }
 
 // endedBeforeTakeover reports whether a group has replaced that of an ended delivery since its end.
-// The new group's share is fixed at its start, so a later retry stays with the old one.
+// The new group's share is fixed at its start, so a later retry stays with the old one. A failure
+// counts from the end of its last attempt, since a fault can delay the delivery's own write.
 func (s *State) endedBeforeTakeover(d *Delivery) bool {
+	if s.isBeingCopied(d.Group, d.Topic) {
+		return true
+	}
+	ended := d.Ended
+	if attempts := s.AttemptsOf(d.ID); d.Status == "error" && !d.skipped && len(attempts) > 0 {
+		if last := attempts[len(attempts)-1]; last.Status == "error" {
+			ended = min(ended, last.EndedAt)
+		}
+	}
 	return slices.ContainsFunc(s.Subscriptions, func(next *Subscription) bool {
 		return next.predecessor != nil && next.predecessor.Group == d.Group && next.Topic == d.Topic &&
-			next.subscribedStep > 0 && d.Ended <= next.since
+			next.subscribedStep > 0 && ended <= next.since
 	})
+}
+
+// isBeingCopied reports whether a takeover of the group has waited its two polls, and not returned.
+// It may have read what it inherits.
+func (s *State) isBeingCopied(group, topic string) bool {
+	old := s.SubscriptionOf(group, topic)
+	if old == nil || old.successor == "" || s.Now < old.pauseChanged+2*s.paceOf(group).poll {
+		return false
+	}
+	next := s.SubscriptionOf(old.successor, topic)
+	return next == nil || next.subscribedStep == 0
 }
 
 // finished reports whether a delivery has ended, or lacks only the writes that end it.
