@@ -34,7 +34,7 @@ func readFromRoot(t *testing.T, name string) string {
 
 func TestEachLongStepIsDocumented(t *testing.T) {
 	list, _ := bash(t, ".ci/long")
-	steps := captures(regexp.MustCompile(`(?m)^  (\S+)`), list)
+	steps := captures(regexp.MustCompile(`(?m)^  ([a-z]\S*)`), list)
 	_, section, _ := strings.Cut(readFromRoot(t, "CONTRIBUTING.md"), "\n## The long job\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	documented := captures(regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|"), section)

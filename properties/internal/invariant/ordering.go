@@ -176,7 +176,7 @@ func (o *orderingChecker) checkEarlierEvents(s *State, subscription *Subscriptio
 		if earlier.Gone && firstDelivery(s, started.Group, earlier.ID) == nil { // I1 judges the deletion
 			continue
 		}
-		// An unordered group may pass an event that has got a new stamp, and hand on what it has found.
+		// An unordered group may pass a restamped event, and hand on what it has found.
 		if old := subscription.predecessor; old != nil && !old.Ordered && !old.ByKey &&
 			earlier.First != earlier.Position && firstDelivery(s, old.Group, this.ID) != nil {
 			continue

@@ -41,7 +41,12 @@ func (s *State) endOfRetention(d *Delivery) (at time.Duration, ends bool) {
 		return s.virtual(d.Expires), true
 	}
 	kept, _ := s.retentions(d.Group)
-	return s.virtual(d.finishedAt()) + kept, kept > 0 && d.Terminal()
+	from := s.virtual(d.finishedAt())
+	// With ExpireUnfinished, the deletion of a failure can be under way when it is dismissed.
+	if ended := s.virtual(d.EndedAt); s.hasAskedForLoss(d.Group) && ended+kept <= from {
+		from = ended
+	}
+	return from + kept, kept > 0 && d.Terminal()
 }
 
 // checkHistoryRetained judges a process's deletion of a delivery or an attempt.
