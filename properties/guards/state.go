@@ -38,6 +38,8 @@ type Guards struct {
 	frozenUntil  map[int]time.Duration // until when a process was frozen
 	ofHandler    map[int]*Execution    // the last execution of each task
 	waiting      map[int]bool          // by task: its last claim was neither granted nor replayed
+	// tokensOfKey has the tokens of the granted claims, in order.
+	tokensOfKey map[string][]string
 	// nested holds the tasks that have claimed a key within another claim, as a group does for one
 	// that it has replaced. The value says whether an inner claim was replayed.
 	nested map[int]bool
@@ -82,6 +84,7 @@ type Execution struct {
 	Process, Life, Task int
 	EventID             string
 	Group, Topic        string
+	origin              string // of its group when it started
 	Key, Token          string
 	Started             time.Duration
 	Returned, Died      bool
@@ -104,7 +107,7 @@ func newGuards(store string) *Guards {
 	return &Guards{
 		Store:   store,
 		records: map[string]Claim{}, owners: map[string]*owner{}, requests: map[int]*guardClaim{},
-		faultedUntil: map[int]time.Duration{}, gaveUp: map[int]time.Duration{},
+		faultedUntil: map[int]time.Duration{}, gaveUp: map[int]time.Duration{}, tokensOfKey: map[string][]string{},
 		pausedUntil: map[int]time.Duration{}, frozenUntil: map[int]time.Duration{}, ofHandler: map[int]*Execution{},
 		waiting: map[int]bool{}, nested: map[int]bool{}, fences: map[string]grantedFence{}, committed: map[Work]int{},
 	}
@@ -179,7 +182,7 @@ func (s *State) Apply(event *journal.Event) {
 func (g *Guards) start(s *State, event *journal.Event, attempt *journal.Attempt) {
 	x := &Execution{
 		Process: event.Process, Life: s.Life(event.Process), Task: event.Task, EventID: attempt.Event,
-		Group: attempt.Group, Topic: attempt.Topic,
+		Group: attempt.Group, Topic: attempt.Topic, origin: s.OriginOf(attempt.Group, attempt.Topic),
 		Key: attempt.Claim.Key, Token: attempt.Claim.Token, Started: event.Time,
 	}
 	g.Executions = append(g.Executions, x)
@@ -260,8 +263,9 @@ func (g *Guards) mayStoreResult(token string) bool {
 	if o == nil {
 		return false
 	}
-	for earlier, owner := range g.owners {
-		if owner.key != o.key || owner.Process != o.Process || owner.Life != o.Life {
+	for _, earlier := range g.tokensOfKey[o.key] {
+		owner := g.owners[earlier]
+		if owner.Process != o.Process || owner.Life != o.Life {
 			continue
 		}
 		if x := g.byToken(earlier); (x != nil && x.succeeded()) || g.innerClaimSucceeded(owner.Task) {
@@ -371,6 +375,7 @@ func (g *Guards) redisClaimed(s *State, event *journal.Event) {
 			o.late = max(event.Time-at, 1)
 		}
 		g.owners[g.last.Token] = o
+		g.tokensOfKey[o.key] = append(g.tokensOfKey[o.key], g.last.Token)
 	}
 }
 

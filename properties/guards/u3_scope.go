@@ -18,7 +18,9 @@ func checkScope(s *State, event *journal.Event) {
 		return
 	}
 	s.Checked()
-	if !x.isFor(s, h.Group, h.Topic, h.EventID) {
+	// Its group may have left the succession since.
+	wasFor := x.Topic == h.Topic && x.EventID == h.EventID && x.origin == s.OriginOf(h.Group, h.Topic)
+	if !wasFor && !x.isFor(s, h.Group, h.Topic, h.EventID) {
 		s.Violate("expected the result of event %s; saw a replay of event %s",
 			h.EventID, x.EventID)
 	}

@@ -266,8 +266,8 @@ func (v laneView) laneMoves(lane []*Delivery, othersEnd bool) bool {
 	case head.Terminal(): // its key may count as held since its last attempt, which an outage can precede
 		return !slices.ContainsFunc(lane, func(d *Delivery) bool { return d.Terminal() && v.isOld(v.virtual(d.EndedAt)) }) &&
 			(last == nil || !v.isOld(last.EndedAt))
-	case last == nil:
-		return othersEnd || !v.isOld(head.Created)
+	case last == nil: // one that an operator is reopening has been due since its creation
+		return (othersEnd && head.retry.after == 0) || !v.isOld(head.Created)
 	case last.Status != "pending":
 		return !v.isOld(last.EndedAt)
 	case last.Token == "":

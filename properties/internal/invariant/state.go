@@ -265,7 +265,7 @@ func (s *State) applied(event *journal.Event) {
 		return
 	}
 	s.unblocked = true
-	if inBackground(event.Data.(*journal.Reply).Point) {
+	if point := event.Data.(*journal.Reply).Point; inBackground(point) || strings.HasPrefix(point, "subscription.") {
 		s.disturbances = append(s.disturbances, disturbance{process: event.Process, harm: outage, from: sent, until: s.Now, isWait: true})
 	}
 }
