@@ -37,7 +37,8 @@ func (o *exploreOptions) command() *cobra.Command {
 }
 
 func strategyHelp() string {
-	help := "Failures are shrunk and saved, which can take a minute beyond --budget. Ctrl-C prints the results so far.\n\nStrategies:\n"
+	help := "Failures are shrunk and saved, which can take a minute beyond --budget.\n" +
+		"Ctrl-C prints the results so far.\n\nStrategies:\n"
 	for _, s := range campaign.Strategies {
 		help += fmt.Sprintf("  %-11s %s\n", s.Name, s.Does)
 	}
