@@ -100,7 +100,7 @@ const allowed = 2 * time.Second
 func (t *ticks) checkCaughtUp(s *State, j job, until time.Duration) {
 	at, due := j.from.Truncate(j.Every), j.from+allowed
 	hasWaited := func(earlier job) bool { return earlier.Topic == j.Topic && earlier.from+time.Second < at }
-	isNear := func(d disturbance) bool { return d.from <= due && d.until > j.from }
+	isNear := func(d disturbance) bool { return d.from <= due && d.until >= j.from }
 	if !slices.ContainsFunc(t.jobs, hasWaited) || due >= min(until, at+j.Every) || len(t.slow) > 0 ||
 		slices.ContainsFunc(s.disturbances, isNear) || s.stallTime(allProcesses, 0, due) > 0 {
 		return
