@@ -48,7 +48,6 @@ func (s *State) addDelivery(d *Delivery) {
 	s.Deliveries = append(s.Deliveries, d)
 	s.deliveriesOfEvent[d.EventID] = append(s.deliveriesOfEvent[d.EventID], d)
 	if event := s.EventOf(d.EventID); event != nil {
-		d.place = event.First
 		s.deliveriesOfKey[event.lane()] = append(s.deliveriesOfKey[event.lane()], d)
 	}
 }

@@ -206,9 +206,11 @@ func (s *State) wroteDelivery(event *journal.Event, write *journal.Write) {
 	now.finalAttempt = integer(write.Document, "finalAttempt")
 	s.Delivery = &Change[Delivery]{}
 	if known == nil {
+		if stored := s.EventOf(now.EventID); stored != nil {
+			now.place = stored.First
+		}
 		known = new(now)
 		s.addDelivery(known)
-		now.place = known.place
 	} else {
 		before := *known
 		s.Delivery.Before = &before
